@@ -1,6 +1,7 @@
 // Runs one benchmark: `npm run bench -- NAME [ARGUMENTS]`. docs/performance.md says what each measures.
 
 import { spawnSync } from 'node:child_process'
+import { missingNeedsOf, provideNeeds } from './needs.mjs'
 import { root } from './workspaces.mjs'
 
 /** The program of each benchmark, below `bench/dist`. */
@@ -46,18 +47,17 @@ if (!names.includes(name)) {
   process.exit(2)
 }
 
-for (const [command, ...words] of PEERS[name] ?? commandsOf(name)) {
-  const { status } = spawnSync(command, words, { cwd: root, stdio: 'inherit' })
-  if (status !== 0) process.exit(status ?? 1)
+if (Object.hasOwn(PEERS, name)) PEERS[name].forEach(run)
+else {
+  run([process.execPath, 'scripts/ensure.mjs'])
+  const needs = WITH_APACHE_ZOOKEEPER.includes(name) ? ['apache-zookeeper', 'curator-and-kazoo'] : []
+  await provideNeeds(needs.filter(need => missingNeedsOf([need]).length === 0))
+  run([process.execPath, `bench/dist/${PROGRAMS[name]}.js`, ...args])
 }
 
-function commandsOf(benchmark) {
-  const needsApache = WITH_APACHE_ZOOKEEPER.includes(benchmark)
-  const imports = needsApache ? ['--import', './scripts/zookeeper.mjs'] : []
-  return [
-    [process.execPath, 'scripts/ensure.mjs', ...(needsApache ? ['--test'] : [])],
-    [process.execPath, ...imports, `bench/dist/${PROGRAMS[benchmark]}.js`, ...args],
-  ]
+function run([command, ...words]) {
+  const { status } = spawnSync(command, words, { cwd: root, stdio: 'inherit' })
+  if (status !== 0) process.exit(status ?? 1)
 }
 
 function installIn(folder) {

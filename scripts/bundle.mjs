@@ -1,5 +1,5 @@
 // Bundles programs and packages, because loading hundreds of modules takes longer than the rest of a start. Code that is
-// rarely needed is included but only runs on demand. Run this after each build. `npm run build` and the tests do that.
+// rarely needed is included but only runs on demand. Run this after each build. `npm run build` and `ensure.mjs` do that.
 //
 // - `packages/server/dist/program/bin.cjs` is the server. It is CommonJS, which Node.js starts 15 ms faster. The thread of
 //   the log has its own file.

@@ -6,7 +6,7 @@
 // Every round prints its seed, which repeats the faults of this round.
 
 import { randomInt } from 'node:crypto'
-import { readNumbers, runTests } from './long-test.mjs'
+import { readNumbers, runTests } from './test/stress-run.mjs'
 import { provide } from './programs.mjs'
 
 const MIXES = { '--hub': 'a mix around a hub', '--three-hubs': 'a mix around three hubs' }
@@ -17,13 +17,13 @@ if (others.length > 0) {
   console.error(`Choose one of ${SET_UPS.join(', ')}.`)
   process.exit(2)
 }
-process.argv = process.argv.filter(argument => !SET_UPS.includes(argument))
-const { minutes, seed } = readNumbers({ minutes: 15, seed: randomInt(1_000_000) })
+const args = process.argv.slice(2).filter(argument => !SET_UPS.includes(argument))
+const { minutes, seed } = readNumbers(args, { minutes: 15, seed: randomInt(1_000_000) })
 if (process.getuid?.() !== 0) {
   console.error('Only root can create the network namespaces that act as hosts.')
   process.exit(2)
 }
 if (setUp === undefined && !provide('seaweedfs')) process.exit(2)
 const env = { CONCLAVE_SECONDS: minutes * (hasAgents || setUp === '--hub' ? 30 : 60), CONCLAVE_SEED: seed }
-if (hasAgents) runTests('test/cluster/node/chaos.long.test.ts', 'three hosts', env)
-else runTests('test/cluster/node/faults/faults.long.test.ts', MIXES[setUp] ?? 'a mix from a seed', env)
+if (hasAgents) runTests(['test/cluster/node/chaos.test.ts', '-t', 'three hosts'], env)
+else runTests(['test/cluster/node/faults/faults.test.ts', '-t', MIXES[setUp] ?? 'a mix from a seed'], env)

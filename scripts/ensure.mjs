@@ -1,22 +1,11 @@
 // Prepares a clone for `npm start`, `npm run conclave` and `npm test`. Installs the dependencies and compiles
-// the packages. With --test, also unpacks Debian's ZooKeeper if necessary. --current adds the pinned release, and --long
-// the programs of `programs.mjs` and the earlier releases. Takes less than 0.3 s if everything is ready.
+// the packages. Takes less than 0.3 s if everything is ready.
 // Uses only modules of Node.js, because nothing may be installed yet.
 
-import { spawn, spawnSync } from 'node:child_process'
+import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { once } from 'node:events'
-import {
-  existsSync,
-  mkdirSync,
-  readFileSync,
-  readdirSync,
-  realpathSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs'
-import { dirname, join } from 'node:path'
+import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
@@ -26,12 +15,6 @@ try {
   ensureNode()
   ensureDependencies()
   ensureBuild()
-  if (process.argv.includes('--test')) {
-    await ensureZooKeeper()
-    await ensurePeers()
-  }
-  if (process.argv.includes('--current')) await ensureCurrentZooKeeper()
-  if (process.argv.includes('--long')) await Promise.all([ensurePrograms(), ensureReleases()])
 } catch (error) {
   console.error(error.message)
   process.exitCode = 1
@@ -82,7 +65,13 @@ function isInstalled(wanted, installed) {
 /** Comparing the times of the sources is faster than asking `tsc -b`. */
 function ensureBuild() {
   const projects = readJson('tsconfig.json').references.map(({ path }) => path)
-  const fingerprint = fingerprintOf(['tsconfig.json', 'tsconfig.base.json', 'package-lock.json', ...projects])
+  const fingerprint = fingerprintOf([
+    'tsconfig.json',
+    'tsconfig.base.json',
+    'package-lock.json',
+    'scripts/bundle.mjs',
+    ...projects,
+  ])
   const isBuilt = projects.every(path => existsSync(join(root, path, 'dist', '.tsbuildinfo')))
   if (isBuilt && existsSync(buildStamp) && readFileSync(buildStamp, 'utf8') === fingerprint) return
   // An interrupted build must not count as finished.
@@ -98,7 +87,7 @@ function ensureBuild() {
   writeFileSync(buildStamp, fingerprint)
 }
 
-/** Returns a hash of the names, sizes and times of all TypeScript and JSON files in these paths. */
+/** Returns a hash of the names, sizes and times of all source files in these paths. */
 function fingerprintOf(paths) {
   const hash = createHash('sha256')
   const add = path => {
@@ -107,101 +96,12 @@ function fingerprintOf(paths) {
       for (const name of readdirSync(join(root, path)).sort()) {
         if (name !== 'dist' && name !== 'node_modules' && name !== 'test') add(join(path, name))
       }
-    } else if (/\.(m?tsx?|json|css|html)$/.test(path)) {
+    } else if (/\.(m?tsx?|mjs|json|css|html)$/.test(path)) {
       hash.update(`${path} ${stat.size} ${stat.mtimeMs}\n`)
     }
   }
   for (const path of paths) add(path)
   return hash.digest('hex')
-}
-
-/** The tests also need Apache ZooKeeper. Without it, `test.mjs` leaves some out and says so. */
-async function ensureZooKeeper() {
-  const { debianHome, unpackedZooKeeper } = await import('./zookeeper.mjs')
-  const { findZooKeeper } = await import('../packages/testing/dist/index.js')
-  const found = findZooKeeper({ ...process.env, CONCLAVE_ZOOKEEPER_HOME: debianHome })
-  if (found !== undefined || run('apt-get', ['--version']).status !== 0) return
-  console.error('Unpacking Apache ZooKeeper and Java for the tests (apt-get download) ...')
-  const { status, output } = run(join(root, 'packages', 'launcher', 'scripts', 'unpack-zookeeper.sh'), [
-    unpackedZooKeeper,
-  ])
-  if (status !== 0) return console.error(output)
-  await archiveClasses(unpackedZooKeeper)
-}
-
-/** Downloads the missing programs in another process, so that the releases can compile meanwhile. */
-async function ensurePrograms() {
-  const { isProvided, TEST_PROGRAMS } = await import('./programs.mjs')
-  const names = TEST_PROGRAMS.filter(name => !isProvided(name))
-  if (names.length === 0) return
-  const script = join(root, 'scripts', 'programs.mjs')
-  await once(spawn(process.execPath, [script, ...names], { stdio: 'inherit' }), 'close')
-}
-
-/** If a build fails, only the tests of that release fail. */
-async function ensureReleases() {
-  const { builtRelease, TESTED_RELEASES } = await import('./releases.mjs')
-  await Promise.all(
-    TESTED_RELEASES.map(commit => builtRelease(commit).catch(error => console.error(error.message))),
-  )
-}
-
-/** Needs Maven. Without it, the tests run on Debian's ZooKeeper. */
-async function ensureCurrentZooKeeper() {
-  const { currentZooKeeper: folder } = await import('./zookeeper.mjs')
-  const starter = join(folder, 'bin', 'java')
-  if (existsSync(starter)) return
-  console.error('Fetching the current Apache ZooKeeper for the tests (mvn) ...')
-  const conclave = join(root, 'packages', 'conclave', 'bin', 'conclave.js')
-  const { status, output } = run(process.execPath, [
-    conclave,
-    'ensemble',
-    'install',
-    '--out',
-    dirname(folder),
-  ])
-  if (status !== 0) return console.error(output)
-  const { findZooKeeper } = await import('../packages/testing/dist/index.js')
-  // The containers of the tests see /usr, but no other place of Java.
-  const java = existsSync('/usr/bin/java')
-    ? '/usr/bin/java'
-    : findZooKeeper({ ...process.env, CONCLAVE_ZOOKEEPER_HOME: folder }).java
-  const script = `#!/bin/sh
-archive=\${0%/*}/../classes.jsa
-[ ! -f "$archive" ] || set -- -XX:SharedArchiveFile="$archive" "$@"
-exec '${realpathSync(java)}' "$@"
-`
-  mkdirSync(dirname(starter), { recursive: true })
-  writeFileSync(starter, script, { mode: 0o755 })
-  await archiveClasses(folder)
-}
-
-/** With an archive of the loaded classes, each start of the server costs a third less processor time. */
-async function archiveClasses(folder) {
-  const { ApacheZooKeeper, findZooKeeper } = await import('../packages/testing/dist/index.js')
-  process.env.CONCLAVE_ZOOKEEPER_HOME = folder
-  const list = join(folder, 'classes.txt')
-  const server = await ApacheZooKeeper.start({ javaOptions: [`-XX:DumpLoadedClassList=${list}`] })
-  await server.close()
-  const { java, classPath } = findZooKeeper()
-  const options = ['-XX:+UseSerialGC', `-XX:SharedClassListFile=${list}`, '-cp', classPath]
-  run(java, ['-Xshare:dump', `-XX:SharedArchiveFile=${join(folder, 'classes.jsa')}`, ...options])
-}
-
-/** Some tests also run programs with Apache Curator and kazoo, open the dashboard in a browser, or type into shells. */
-async function ensurePeers() {
-  const { unpackedBrowser, unpackedPeers, unpackedShells } = await import('./zookeeper.mjs')
-  if (run('apt-get', ['--version']).status !== 0) return
-  for (const [folder, script, name] of [
-    [unpackedPeers, 'unpack-peers.sh', 'Apache Curator and kazoo'],
-    [unpackedBrowser, 'unpack-browser.sh', 'Chromium'],
-    [unpackedShells, 'unpack-shells.sh', 'zsh and fish'],
-  ]) {
-    if (existsSync(folder)) continue
-    console.error(`Unpacking ${name} for the tests (apt-get download) ...`)
-    const { status, output } = run(join(root, 'scripts', script), [folder])
-    if (status !== 0) console.error(output)
-  }
 }
 
 /** Runs a program to its end. Returns its output for error messages. */

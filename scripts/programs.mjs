@@ -1,4 +1,4 @@
-// Other people's programs for long tests and benchmarks. `node scripts/programs.mjs NAME...` puts each into
+// Other people's programs for tests and benchmarks. `node scripts/programs.mjs NAME...` puts each into
 // `.cache/programs/NAME`, without root. `run/COMMAND` in that folder starts one of its commands.
 
 import { spawnSync } from 'node:child_process'
@@ -16,7 +16,7 @@ import { dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 /**
- * `debian`, `conda`, `npm` and `go` name packages of Debian, conda-forge and npm, and modules of Go. `npm run test:long` provides the programs with
+ * `debian`, `conda`, `npm` and `go` name packages of Debian, conda-forge and npm, and modules of Go. `needs.mjs` provides the programs with
  * `isForTests`, and their names are tags for tests.
  */
 export const PROGRAMS = {

@@ -7,8 +7,15 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 
-/** `npm run test:long` builds these first. A build beside other tests takes minutes of a test's timeout. */
-export const TESTED_RELEASES = ['a387db4', '3a6d54c', 'a778c4c', '701fe708', 'b0f98af']
+/** The commit of each release, oldest first. A test that runs a release has a tag such as `release-0.4.0`. */
+export const RELEASES = {
+  '0.1.0': 'a387db4',
+  '0.2.0': '3a6d54c',
+  '0.3.0': 'a778c4c',
+  '0.4.0': '701fe708',
+  '0.5.0': 'b0f98af',
+  '0.6.0': 'eecf225',
+}
 
 const run = promisify(execFile)
 const root = fileURLToPath(new URL('..', import.meta.url))

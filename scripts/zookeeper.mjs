@@ -1,24 +1,51 @@
-// Imported by everything that runs tests: makes `findZooKeeper` find what `ensure.mjs --test` has unpacked.
+// Installs the two releases of Apache ZooKeeper that tests and benchmarks run. `needs.mjs` decides when.
 
-import { existsSync } from 'node:fs'
-import { fileURLToPath } from 'node:url'
+import { execFileSync, spawnSync } from 'node:child_process'
+import { existsSync, mkdirSync, realpathSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { root } from './workspaces.mjs'
 
-/** Where Debian's ZooKeeper is unpacked if none is installed. */
-export const unpackedZooKeeper = fileURLToPath(new URL('../.cache/zookeeper', import.meta.url))
+/** Debian's ZooKeeper, which existing ensembles have, with its own Java. */
+export const debianZooKeeper = join(root, '.cache', 'zookeeper')
 
-/** Where `ensure.mjs --current` puts the pinned release. The tests prefer it. */
-export const currentZooKeeper = fileURLToPath(new URL('../.cache/programs/zookeeper-3.9.6', import.meta.url))
+/** The pinned release. The tests prefer it. */
+export const currentZooKeeper = join(root, '.cache', 'programs', 'zookeeper-3.9.6')
 
-/** Where Apache Curator and kazoo are unpacked. */
-export const unpackedPeers = fileURLToPath(new URL('../.cache/peers', import.meta.url))
+export async function unpackDebianZooKeeper() {
+  execFileSync(join(root, 'packages/launcher/scripts/unpack-zookeeper.sh'), [debianZooKeeper], {
+    stdio: 'inherit',
+  })
+  await archiveClasses(debianZooKeeper)
+}
 
-/** Where Chromium is unpacked. */
-export const unpackedBrowser = fileURLToPath(new URL('../.cache/chromium', import.meta.url))
+export async function fetchCurrentZooKeeper() {
+  const conclave = join(root, 'packages/conclave/bin/conclave.js')
+  execFileSync(process.execPath, [conclave, 'ensemble', 'install', '--out', dirname(currentZooKeeper)], {
+    stdio: 'inherit',
+  })
+  const { findZooKeeper } = await import('@conclave/testing')
+  // The containers of the tests see /usr, but no other place of Java.
+  const java = existsSync('/usr/bin/java')
+    ? '/usr/bin/java'
+    : findZooKeeper({ ...process.env, CONCLAVE_ZOOKEEPER_HOME: currentZooKeeper }).java
+  const script = `#!/bin/sh
+archive=\${0%/*}/../classes.jsa
+[ ! -f "$archive" ] || set -- -XX:SharedArchiveFile="$archive" "$@"
+exec '${realpathSync(java)}' "$@"
+`
+  mkdirSync(join(currentZooKeeper, 'bin'), { recursive: true })
+  writeFileSync(join(currentZooKeeper, 'bin', 'java'), script, { mode: 0o755 })
+  await archiveClasses(currentZooKeeper)
+}
 
-/** Where zsh and fish are unpacked. */
-export const unpackedShells = fileURLToPath(new URL('../.cache/shells', import.meta.url))
-
-/** The value of `CONCLAVE_ZOOKEEPER_HOME` for Debian's ZooKeeper. Without a folder, the installed package counts. */
-export const debianHome = existsSync(unpackedZooKeeper) ? unpackedZooKeeper : ''
-
-process.env.CONCLAVE_ZOOKEEPER_HOME ??= existsSync(currentZooKeeper) ? currentZooKeeper : debianHome
+/** With an archive of the loaded classes, each start of the server costs a third less processor time. */
+async function archiveClasses(folder) {
+  const { ApacheZooKeeper, findZooKeeper } = await import('@conclave/testing')
+  process.env.CONCLAVE_ZOOKEEPER_HOME = folder
+  const list = join(folder, 'classes.txt')
+  const server = await ApacheZooKeeper.start({ javaOptions: [`-XX:DumpLoadedClassList=${list}`] })
+  await server.close()
+  const { java, classPath } = findZooKeeper()
+  const options = ['-XX:+UseSerialGC', `-XX:SharedClassListFile=${list}`, '-cp', classPath]
+  spawnSync(java, ['-Xshare:dump', `-XX:SharedArchiveFile=${join(folder, 'classes.jsa')}`, ...options])
+}

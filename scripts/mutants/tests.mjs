@@ -95,9 +95,8 @@ export async function huntInNewProcesses(project, tests, open, onFound) {
   await Promise.all(Array.from({ length: WORKERS }, work))
 }
 
-/** Long tests do not count, because they would take hours. */
 function isCandidate(file) {
-  if (!/(?<!\.long)\.test\.ts$/.test(file)) return false
+  if (!file.endsWith('.test.ts')) return false
   return OF_AREA.test(file) || (file.includes('cluster') && USES_QUEUES.test(read(file)))
 }
 

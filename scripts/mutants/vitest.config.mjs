@@ -20,7 +20,7 @@ const projects = base.test.projects.map(({ test, resolve, ssr }) => ({
     ...test,
     ...(limitMs > 0 && { testTimeout: limitMs, hookTimeout: limitMs }),
     maxWorkers: test.name === 'unit' ? 1 : Number(CONCLAVE_WORKERS),
-    // The bundles contain all mutants already.
+    // Vite's cache serves many short runs better than a new bundle for each.
     globalSetup: [],
     setupFiles: ['name-tests', ...(CONCLAVE_PLAN ? ['in-process'] : [])].map(
       name => `scripts/mutants/${name}.mjs`,

@@ -3,10 +3,14 @@ import { once } from 'node:events'
 import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { join, relative } from 'node:path'
+import { NEEDS } from '../needs.mjs'
 import { tree } from './tree.mjs'
 
 /** How many files of system tests run at once. Each starts several processes. */
 export const WORKERS = Math.ceil(availableParallelism() / 2)
+
+/** Tests with these tags would take hours. */
+const LEFT_OUT = ['full', ...Object.keys(NEEDS).filter(need => need !== 'linux')]
 
 /** A mutant may leave processes behind. They end with their group. */
 const groups = new Set()
@@ -23,7 +27,7 @@ export async function vitest(project, files, { names, env, limitMs }) {
   const report = join(tree, `report-${++runs}.json`)
   const args = ['node_modules/vitest/vitest.mjs', 'run', '--config=scripts/mutants/vitest.config.mjs']
   args.push(`--project=${project}`, '--reporter=json', `--outputFile=${report}`, ...files)
-  args.push('--tagsFilter=!apache-zookeeper')
+  args.push(`--tagsFilter=!(${LEFT_OUT.join(' || ')})`)
   if (names !== undefined)
     args.push(
       '--bail=1',
@@ -36,7 +40,6 @@ export async function vitest(project, files, { names, env, limitMs }) {
       ...env,
       CONCLAVE_FILES: files.join(),
       CONCLAVE_WORKERS: String(WORKERS),
-      CONCLAVE_NO_SHRINKING: '1',
     },
     detached: true,
     stdio: 'ignore',

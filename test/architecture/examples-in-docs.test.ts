@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { typeErrorsOfExamples } from '../docs/type-errors.ts'
@@ -14,13 +12,9 @@ const ABOUT_WORKSPACES = [
   'packages/dashboard/README.md',
 ]
 
-test(
-  'docs - every TypeScript example in a README, a guide or a doc comment compiles',
-  { tags: ['compiler', 'thorough'] },
-  () => {
-    expect(typeErrorsOfExamples(join(root, '.cache/examples-in-docs'))).toEqual([])
-  },
-)
+test('docs - every TypeScript example in a README, a guide or a doc comment compiles', () => {
+  expect(typeErrorsOfExamples(join(root, '.cache/examples-in-docs'))).toEqual([])
+})
 
 test('docs - the documents name only what an installation of conclave provides', () => {
   const workspaces = findFiles('.', '.md')

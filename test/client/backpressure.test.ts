@@ -13,31 +13,27 @@ function dataOf(at: number): Buffer {
 }
 
 describeEachEngine('back-pressure', fixture => {
-  test(
-    'a server that pauses reading - gets every request unchanged afterwards',
-    { tags: ['slow'] },
-    async () => {
-      await using proxy = await FaultProxy.start(fixture.server.endpoint)
-      const zk = await ZooKeeper.connect(fixture.connectString.replace(/^[^/]+/, proxy.connectString), {
-        // The server must not seem dead while a busy machine prepares the requests.
-        sessionTimeoutMs: 40_000,
-      })
-      await zk.create('/many')
-      proxy.hold('toServer')
-      const created: Promise<unknown>[] = []
-      for (let at = 0; at < REQUESTS; at++) {
-        created.push(zk.create(`/many/${at}`, dataOf(at)))
-        // Spread the requests over several turns of the event loop.
-        if (at % 7 === 0) await new Promise(setImmediate)
-      }
-      await eventually(() => zk.metrics.pending === REQUESTS, { what: 'all requests under way' })
-      proxy.heal()
-      await Promise.all(created)
-      const read = await Promise.all(created.map((_, at) => zk.getData(`/many/${at}`)))
-      read.forEach(({ data }, at) => expect(data!.equals(dataOf(at)), `the data of ${at}`).toBe(true))
-      await zk.close()
-    },
-  )
+  test('a server that pauses reading - gets every request unchanged afterwards', async () => {
+    await using proxy = await FaultProxy.start(fixture.server.endpoint)
+    const zk = await ZooKeeper.connect(fixture.connectString.replace(/^[^/]+/, proxy.connectString), {
+      // The server must not seem dead while a busy machine prepares the requests.
+      sessionTimeoutMs: 40_000,
+    })
+    await zk.create('/many')
+    proxy.hold('toServer')
+    const created: Promise<unknown>[] = []
+    for (let at = 0; at < REQUESTS; at++) {
+      created.push(zk.create(`/many/${at}`, dataOf(at)))
+      // Spread the requests over several turns of the event loop.
+      if (at % 7 === 0) await new Promise(setImmediate)
+    }
+    await eventually(() => zk.metrics.pending === REQUESTS, { what: 'all requests under way' })
+    proxy.heal()
+    await Promise.all(created)
+    const read = await Promise.all(created.map((_, at) => zk.getData(`/many/${at}`)))
+    read.forEach(({ data }, at) => expect(data!.equals(dataOf(at)), `the data of ${at}`).toBe(true))
+    await zk.close()
+  })
 
   test('a client that pauses reading - gets every reply unchanged afterwards', async () => {
     await using proxy = await FaultProxy.start(fixture.server.endpoint)

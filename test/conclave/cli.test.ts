@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { spawn } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer, type AddressInfo } from 'node:net'
@@ -121,7 +119,7 @@ describe('conclave run - results', () => {
 
   test(
     'files - each file is one task, which gets the path as the pattern found it',
-    { tags: ['smoke'] },
+    { tags: ['quick'] },
     async () => {
       const args = ['run', './tasks.js#countWords', '--input', 'docs/**/*.md', '--envelope', '--nodes', '2']
       const { code, stdout } = await conclave(args)
@@ -182,30 +180,26 @@ describe('conclave run - results', () => {
     expect(readFileSync(path('kept.ndjson'), 'utf8')).toBe('4\n')
   })
 
-  test(
-    'killed runs - the next run removes their clusters, but not those of live runs',
-    { tags: ['thorough'] },
-    async () => {
-      await using zk = await ZooKeeper.connect(`embedded:${defaultDataFolder(folder.path, env())}`)
-      const gone = new TestProcess(process.execPath, ['-e', ''])
-      await gone.ended
-      const [abandoned, alive, occupied, locked] = [
-        `run-${gone.pid}-a`,
-        `run-${process.pid}-a`,
-        `run-${gone.pid}-b`,
-        `run-${gone.pid}-c`,
-      ].map(name => `/conclave/${name}`)
-      // A frozen run in another container has no members, and its pid means nothing here.
-      const data = defaultDataFolder(folder.path, env())
-      await using _lock = (await FolderLock.acquire(nodePlatform, data, `run-${gone.pid}-c`)) as FolderLock
-      for (const cluster of [abandoned!, alive!, locked!]) await zk.ensurePath(`${cluster}/jobs/x/inputs`)
-      await zk.ensurePath(`${occupied!}/agents`)
-      await zk.create(`${occupied!}/agents/one`, null, { mode: 'ephemeral' })
-      expect((await conclave(['run', './tasks.js#square', '-n', '1'], '1\n')).code).toBe(0)
-      const { children } = await zk.getChildren('/conclave')
-      expect(new Set(children.map(name => `/conclave/${name}`))).toEqual(new Set([alive, occupied, locked]))
-    },
-  )
+  test('killed runs - the next run removes their clusters, but not those of live runs', async () => {
+    await using zk = await ZooKeeper.connect(`embedded:${defaultDataFolder(folder.path, env())}`)
+    const gone = new TestProcess(process.execPath, ['-e', ''])
+    await gone.ended
+    const [abandoned, alive, occupied, locked] = [
+      `run-${gone.pid}-a`,
+      `run-${process.pid}-a`,
+      `run-${gone.pid}-b`,
+      `run-${gone.pid}-c`,
+    ].map(name => `/conclave/${name}`)
+    // A frozen run in another container has no members, and its pid means nothing here.
+    const data = defaultDataFolder(folder.path, env())
+    await using _lock = (await FolderLock.acquire(nodePlatform, data, `run-${gone.pid}-c`)) as FolderLock
+    for (const cluster of [abandoned!, alive!, locked!]) await zk.ensurePath(`${cluster}/jobs/x/inputs`)
+    await zk.ensurePath(`${occupied!}/agents`)
+    await zk.create(`${occupied!}/agents/one`, null, { mode: 'ephemeral' })
+    expect((await conclave(['run', './tasks.js#square', '-n', '1'], '1\n')).code).toBe(0)
+    const { children } = await zk.getChildren('/conclave')
+    expect(new Set(children.map(name => `/conclave/${name}`))).toEqual(new Set([alive, occupied, locked]))
+  })
 
   test('a reader that closes the pipe early - causes no error message', async () => {
     const child = spawn(

@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { fileURLToPath } from 'node:url'
 import { connectCluster, joinCluster, type Cluster, type ClusterNode } from '@conclave/cluster'
 import { EmbeddedServerProcess, eventually, TestProcess } from '@conclave/testing'

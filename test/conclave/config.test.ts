@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -44,7 +42,7 @@ function config(args: readonly string[], env: Record<string, string> = {}): Test
 describe('conclave config', () => {
   test(
     'watch - it runs a program at the start and after each change, and prints values without one',
-    { tags: ['smoke'] },
+    { tags: ['quick'] },
     async () => {
       await zk.ensurePath('/config')
       await zk.create('/config/motd', '"one"')

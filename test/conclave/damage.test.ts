@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { fileURLToPath } from 'node:url'
 import { eventually, TestProcess } from '@conclave/testing'
 import { findDamage, repairCluster } from '@conclave/cluster'
@@ -25,43 +23,39 @@ async function replaceIn(zk, path: string, text: string, replacement: string): P
   await zk.setData(path, data.replace(text, replacement))
 }
 
-test(
-  'page of a778c4c with eight changed bytes - is named everywhere, the rest runs, and repair says what is lost',
-  { tags: ['thorough'] },
-  async () => {
-    await using data = await open('a778c4c')
-    const { zk, connect } = data
-    const ids = JSON.parse(String((await zk.getData('/task-ids')).data))
-    const path = '/conclave/queues/queues/pages/0'
-    const page = Buffer.from((await zk.getData(path)).data)
-    await zk.setData(path, page.fill(0xff, page.length - 12, page.length - 4))
-    const logs: object[] = []
-    const logger = { log: (_level, message, fields) => void logs.push({ message, ...fields }) }
-    await using node = await data.join('queues', { tasks: FLOWS, threads: 1, logger })
-    const { cluster } = node
+test('page of a778c4c with eight changed bytes - is named everywhere, the rest runs, and repair says what is lost', async () => {
+  await using data = await open('a778c4c')
+  const { zk, connect } = data
+  const ids = JSON.parse(String((await zk.getData('/task-ids')).data))
+  const path = '/conclave/queues/queues/pages/0'
+  const page = Buffer.from((await zk.getData(path)).data)
+  await zk.setData(path, page.fill(0xff, page.length - 12, page.length - 4))
+  const logs: object[] = []
+  const logger = { log: (_level, message, fields) => void logs.push({ message, ...fields }) }
+  await using node = await data.join('queues', { tasks: FLOWS, threads: 1, logger })
+  const { cluster } = node
 
-    await cluster.task(ids.logged.waits).send('go', 'now')
-    expect(await cluster.task(ids.logged.waits).result()).toEqual(['the release', 'now'])
-    expect(await all((await cluster.submit('echo', [1])).results())).toMatchObject([{ value: 1 }])
-    expect(logs).toContainEqual(
-      expect.objectContaining({ path, lost: expect.stringContaining(ids.paged.waits) }),
-    )
-    const [status, doctor] = await Promise.all([
-      conclave(connect, 'status', '--cluster', 'queues'),
-      conclave(connect, 'doctor', '--json'),
-    ])
-    expect(status.stdout).toContain(`${path} is not what Conclave has written there`)
-    expect(JSON.parse(doctor.stdout).findings.filter(({ check }) => check === 'damage')).toMatchObject([
-      { where: path },
-    ])
+  await cluster.task(ids.logged.waits).send('go', 'now')
+  expect(await cluster.task(ids.logged.waits).result()).toEqual(['the release', 'now'])
+  expect(await all((await cluster.submit('echo', [1])).results())).toMatchObject([{ value: 1 }])
+  expect(logs).toContainEqual(
+    expect.objectContaining({ path, lost: expect.stringContaining(ids.paged.waits) }),
+  )
+  const [status, doctor] = await Promise.all([
+    conclave(connect, 'status', '--cluster', 'queues'),
+    conclave(connect, 'doctor', '--json'),
+  ])
+  expect(status.stdout).toContain(`${path} is not what Conclave has written there`)
+  expect(JSON.parse(doctor.stdout).findings.filter(({ check }) => check === 'damage')).toMatchObject([
+    { where: path },
+  ])
 
-    const repair = await conclave(connect, 'repair', '--cluster', 'queues')
-    expect(repair).toMatchObject({ code: 0, stderr: expect.stringContaining('Set aside 1 damaged record.') })
-    expect(repair.stdout).toMatch(new RegExp(`Lost: \\d+ tasks \\(.*${ids.paged.waits}.*\\) in paged`))
-    expect((await cluster.status()).damage).toBeUndefined()
-    expect(await findDamage(zk, 'queues')).toEqual([])
-  },
-)
+  const repair = await conclave(connect, 'repair', '--cluster', 'queues')
+  expect(repair).toMatchObject({ code: 0, stderr: expect.stringContaining('Set aside 1 damaged record.') })
+  expect(repair.stdout).toMatch(new RegExp(`Lost: \\d+ tasks \\(.*${ids.paged.waits}.*\\) in paged`))
+  expect((await cluster.status()).damage).toBeUndefined()
+  expect(await findDamage(zk, 'queues')).toEqual([])
+})
 
 test('damaged jobs and schedules - give no wrong value, are named, and are set aside', async () => {
   await using scene = await TaskCluster.start(NODE)

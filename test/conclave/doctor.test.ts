@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { fileURLToPath } from 'node:url'
 import { EmbeddedServerProcess, eventually, freePort, TestProcess } from '@conclave/testing'
 import { READ_ACL, ServiceRegistry, ZooKeeper } from 'conclave'
@@ -30,7 +28,7 @@ async function doctor(
   return { code, stdout: command.stdout, stderr: command.stderr }
 }
 
-test('doctor - finds every planted problem, and leaves nothing behind', { tags: ['smoke'] }, async () => {
+test('doctor - finds every planted problem, and leaves nothing behind', { tags: ['quick'] }, async () => {
   const chroot = '/sick'
   const at = (path: string): string => `${chroot}${path}`
   await zk.create(chroot)

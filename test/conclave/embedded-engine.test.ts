@@ -32,7 +32,7 @@ async function resolve(at = folder): Promise<Endpoint & { readonly pid: number }
 }
 
 describe('embedded engine', () => {
-  test('start - simultaneous starts on one folder lead to one server', { tags: ['slow'] }, async () => {
+  test('start - simultaneous starts on one folder lead to one server', async () => {
     const script = `
       import { readFileSync } from 'node:fs'
       import { EmbeddedEngine } from ${JSON.stringify(umbrella)}
@@ -48,7 +48,7 @@ describe('embedded engine', () => {
     expect(new Set(pids)).toEqual(new Set([String(pid)]))
   })
 
-  test('start - a server that answers late is not started a second time', { tags: ['slow'] }, async () => {
+  test('start - a server that answers late is not started a second time', async () => {
     const { pid } = await resolve()
     process.kill(pid, 'SIGSTOP')
     class ThawingEngine extends EmbeddedEngine {
@@ -86,22 +86,18 @@ describe('embedded engine', () => {
     expect(existsSync(socket)).toBe(false)
   })
 
-  test(
-    'socket - works in a folder with a very long path, also from a thread',
-    { tags: ['slow'] },
-    async () => {
-      const deep = join(temporary.path, 'a'.repeat(200), 'b'.repeat(200))
-      const { pid } = await resolve(deep)
-      await using zk = await ZooKeeper.connect(`embedded:${deep}`, { maxStallMs: 5_000 })
-      process.kill(pid, 'SIGKILL')
-      await eventually(() => zk.state !== 'connected')
-      expect((await zk.getChildren('/')).children).toEqual(['zookeeper'])
-      const { pid: second } = await resolve(deep)
-      expect(second).not.toBe(pid)
-      await new EmbeddedEngine(deep).stop()
-      expect(readdirSync(deep).filter(name => name.endsWith('.sock'))).toEqual([])
-    },
-  )
+  test('socket - works in a folder with a very long path, also from a thread', async () => {
+    const deep = join(temporary.path, 'a'.repeat(200), 'b'.repeat(200))
+    const { pid } = await resolve(deep)
+    await using zk = await ZooKeeper.connect(`embedded:${deep}`, { maxStallMs: 5_000 })
+    process.kill(pid, 'SIGKILL')
+    await eventually(() => zk.state !== 'connected')
+    expect((await zk.getChildren('/')).children).toEqual(['zookeeper'])
+    const { pid: second } = await resolve(deep)
+    expect(second).not.toBe(pid)
+    await new EmbeddedEngine(deep).stop()
+    expect(readdirSync(deep).filter(name => name.endsWith('.sock'))).toEqual([])
+  })
 
   test('claim - the claim of a dead process is taken over', async () => {
     mkdirSync(folder)

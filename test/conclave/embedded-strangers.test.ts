@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import {
@@ -178,7 +176,7 @@ describe('embedded server - what other users can plant', () => {
 
   test.each(Object.entries(PLANTS))(
     '%s - no password goes there, and no process ends',
-    { tags: ['smoke'] },
+    { tags: ['quick'] },
     async (_what, make) => {
       const folder = make()
       const refused = /belongs to another user|other users can write to/

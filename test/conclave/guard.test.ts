@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -87,7 +85,6 @@ const FAULTS: Readonly<Record<string, (holder: TestProcess, proxy: FaultProxy, p
 describe('programs under a lease', () => {
   test.concurrent.each(Object.entries(FAULTS))(
     'elect - when it %s, its program ends before that of another machine starts',
-    { tags: ['thorough'] },
     async (name, fault) => {
       await using proxy = await FaultProxy.start(server.endpoint)
       const path = `/${name.replaceAll(' ', '-')}`
@@ -147,7 +144,7 @@ describe('programs under a lease', () => {
 
   test.concurrent(
     'elect - the exit code, the arguments and the streams are those of the program',
-    { tags: ['smoke'] },
+    { tags: ['quick'] },
     async () => {
       const script = 'echo "$# $1 $2"; echo error >&2; exit 7'
       const command = conclave(

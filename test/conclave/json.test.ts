@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { setMaxListeners } from 'node:events'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { cpSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { TestProcess } from '@conclave/testing'
@@ -45,7 +43,6 @@ const WAYS: Record<string, (from: TaskCluster) => Promise<(to: TaskCluster) => P
 
 test.for(Object.keys(WAYS))(
   'tokens of locks and elections - rise across %s to new servers, and only there',
-  { tags: ['thorough'] },
   async way => {
     await using first = await TaskCluster.start()
     const tokens = await tokensOn(first)

@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { once } from 'node:events'
 import { createServer, type Socket } from 'node:net'
 import { fileURLToPath } from 'node:url'
@@ -15,30 +13,26 @@ function conclave({ connect }: TaskCluster, ...args: string[]): TestProcess {
   return command
 }
 
-test(
-  'leader that a producer cannot reach - its address is in the errors, in status and in doctor',
-  { tags: ['thorough'] },
-  async () => {
-    // Nothing listens on the advertised address.
-    await using scene = await TaskCluster.start({ host: '127.0.0.1', advertisedHost: '127.0.0.2' })
-    const address = `127.0.0.2:${scene.nodes[0]!.endpoint.port}`
-    const queue = scene.cluster.queue('q')
-    const task = await queue.add('echo', 1)
-    const [status, doctor] = [conclave(scene, 'status'), conclave(scene, 'doctor', '--json')]
-    const result = conclave(scene, 'queues', 'result', task.id)
-    await eventually(() => queue.stats({ timeoutMs: 200 }).catch(({ message }) => message.includes(address)))
-    await expect(task.result({ timeoutMs: 200 })).rejects.toMatchObject({
-      code: 'TIMEOUT',
-      message: expect.stringContaining(address),
-    })
-    await expect(queue.add('echo', 'x'.repeat(300_000))).rejects.toThrow(address)
-    await Promise.all([status.ended, doctor.ended, eventually(() => result.stderr.includes(address))])
-    expect(status.stdout).toContain(`this machine cannot reach it at ${address}`)
-    expect(JSON.parse(doctor.stdout).findings).toContainEqual(
-      expect.objectContaining({ check: 'reachability', where: address }),
-    )
-  },
-)
+test('leader that a producer cannot reach - its address is in the errors, in status and in doctor', async () => {
+  // Nothing listens on the advertised address.
+  await using scene = await TaskCluster.start({ host: '127.0.0.1', advertisedHost: '127.0.0.2' })
+  const address = `127.0.0.2:${scene.nodes[0]!.endpoint.port}`
+  const queue = scene.cluster.queue('q')
+  const task = await queue.add('echo', 1)
+  const [status, doctor] = [conclave(scene, 'status'), conclave(scene, 'doctor', '--json')]
+  const result = conclave(scene, 'queues', 'result', task.id)
+  await eventually(() => queue.stats({ timeoutMs: 200 }).catch(({ message }) => message.includes(address)))
+  await expect(task.result({ timeoutMs: 200 })).rejects.toMatchObject({
+    code: 'TIMEOUT',
+    message: expect.stringContaining(address),
+  })
+  await expect(queue.add('echo', 'x'.repeat(300_000))).rejects.toThrow(address)
+  await Promise.all([status.ended, doctor.ended, eventually(() => result.stderr.includes(address))])
+  expect(status.stdout).toContain(`this machine cannot reach it at ${address}`)
+  expect(JSON.parse(doctor.stdout).findings).toContainEqual(
+    expect.objectContaining({ check: 'reachability', where: address }),
+  )
+})
 
 test('leader whose port swallows everything - results and calls name its address, and advise to open it', async () => {
   await using scene = await TaskCluster.start({ host: '127.0.0.1', advertisedHost: '127.0.0.2' })

@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { execFileSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { connectCluster } from '@conclave/cluster'
@@ -45,7 +43,7 @@ function connectApplication(scene: TaskCluster, connect = scene.connect) {
 
 test(
   'probes - a node is live while it waits for the servers, fails a check or drains, but not ready',
-  { tags: ['smoke'] },
+  { tags: ['quick'] },
   async () => {
     await using scene = await TaskCluster.start()
     const proxy = await proxyOf(scene)

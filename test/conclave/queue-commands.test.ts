@@ -51,7 +51,7 @@ function file(name: string, text: string): string {
 }
 
 describe('conclave queues', () => {
-  test('add stores the options of a task, and result prints its value', { tags: ['slow'] }, async () => {
+  test('add stores the options of a task, and result prints its value', async () => {
     const words = ['later', 'echo', '-i', '{"a":1}', '--delay', '1d', '--order-key', 'o', '--dedup-key', 'd']
     const id = await add(...words, '--max-losses', '2')
     expect(JSON.parse((await queues('task', id, '--json')).stdout)).toMatchObject({
@@ -70,7 +70,7 @@ describe('conclave queues', () => {
     expect(await queues('result', id)).toEqual({ code: 0, stdout: '{"a":1}\n', stderr: '' })
   })
 
-  test('a task expires, also from a schedule, and each view says so', { tags: ['slow'] }, async () => {
+  test('a task expires, also from a schedule, and each view says so', async () => {
     await queues('pause', 'codes')
     const id = await add(
       'codes',
@@ -112,21 +112,17 @@ describe('conclave queues', () => {
     expect((await queues('show', 'watched')).stdout).not.toContain('failure task')
   })
 
-  test(
-    'add takes inputs and keys from a table, and tasks pages through them',
-    { tags: ['slow'] },
-    async () => {
-      const rows = Array.from({ length: 1_002 }, (_, i) => `c${i},${i}`)
-      await queues('pause', 'table')
-      const from = file('rows.csv', `customer,n\n${rows.join('\n')}\n`)
-      const ids = (await add('table', 'echo', '--from', from, '--key-field', 'customer')).split('\n')
-      const { stdout, stderr } = await queues('tasks', 'table', '--limit', '1001', '--json')
-      const listed = JSON.parse(stdout) as { id: string }[]
-      expect(listed.map(({ id }) => id)).toEqual(ids.slice(0, -1))
-      expect(listed[7]).toMatchObject({ key: 'c7', input: { customer: 'c7' } })
-      expect(stderr).toContain('more than 1,001 open tasks')
-    },
-  )
+  test('add takes inputs and keys from a table, and tasks pages through them', async () => {
+    const rows = Array.from({ length: 1_002 }, (_, i) => `c${i},${i}`)
+    await queues('pause', 'table')
+    const from = file('rows.csv', `customer,n\n${rows.join('\n')}\n`)
+    const ids = (await add('table', 'echo', '--from', from, '--key-field', 'customer')).split('\n')
+    const { stdout, stderr } = await queues('tasks', 'table', '--limit', '1001', '--json')
+    const listed = JSON.parse(stdout) as { id: string }[]
+    expect(listed.map(({ id }) => id)).toEqual(ids.slice(0, -1))
+    expect(listed[7]).toMatchObject({ key: 'c7', input: { customer: 'c7' } })
+    expect(stderr).toContain('more than 1,001 open tasks')
+  })
 
   test.each([
     ['1\n2\nthree\n', [], /line 3/],
@@ -142,29 +138,23 @@ describe('conclave queues', () => {
     })
   })
 
-  test(
-    '--wait prints results in order, and a failure becomes a dead letter',
-    { tags: ['slow'] },
-    async () => {
-      const outcome = await queues('add', 'dead', 'flaky', '--from', file('n.json', '[2, 9, 1, 8]'), '--wait')
-      expect(outcome).toMatchObject({ code: 1, stdout: '2\n1\n' })
-      const id = /^Task (\S+) has failed: Error: attempt 3 is too early$/m.exec(outcome.stderr)![1]!
-      expect((await queues('dead', 'dead')).stdout).toMatch(/flaky +3 .* 9 +Error: attempt 3 is too early/)
-      expect((await conclave('status')).stdout).toContain('  dead  2 dead letters\n')
-      await queues('pause', 'dead')
-      expect((await queues('retry', id)).stderr).toBe(`Task ${id} runs again.\n`)
-      expect((await queues('discard', id)).stderr).toBe(
-        `Nothing has changed: task ${id} is no dead letter.\n`,
-      )
-      expect((await queues('discard', '--all', 'dead')).stderr).toBe('Removed 1 dead letter of dead.\n')
-      expect((await queues('cancel', id)).stderr).toBe(`Task ${id} is cancelled.\n`)
-      expect(await queues('result', id)).toEqual({
-        code: 1,
-        stdout: '',
-        stderr: `Task ${id} was cancelled.\n`,
-      })
-    },
-  )
+  test('--wait prints results in order, and a failure becomes a dead letter', async () => {
+    const outcome = await queues('add', 'dead', 'flaky', '--from', file('n.json', '[2, 9, 1, 8]'), '--wait')
+    expect(outcome).toMatchObject({ code: 1, stdout: '2\n1\n' })
+    const id = /^Task (\S+) has failed: Error: attempt 3 is too early$/m.exec(outcome.stderr)![1]!
+    expect((await queues('dead', 'dead')).stdout).toMatch(/flaky +3 .* 9 +Error: attempt 3 is too early/)
+    expect((await conclave('status')).stdout).toContain('  dead  2 dead letters\n')
+    await queues('pause', 'dead')
+    expect((await queues('retry', id)).stderr).toBe(`Task ${id} runs again.\n`)
+    expect((await queues('discard', id)).stderr).toBe(`Nothing has changed: task ${id} is no dead letter.\n`)
+    expect((await queues('discard', '--all', 'dead')).stderr).toBe('Removed 1 dead letter of dead.\n')
+    expect((await queues('cancel', id)).stderr).toBe(`Task ${id} is cancelled.\n`)
+    expect(await queues('result', id)).toEqual({
+      code: 1,
+      stdout: '',
+      stderr: `Task ${id} was cancelled.\n`,
+    })
+  })
 
   test('task draws the steps of a flow and of its child, and send lets it go on', async () => {
     const id = await add('flows', 'flow', '-i', 'null')
@@ -183,7 +173,7 @@ describe('conclave queues', () => {
     expect((await queues('result', id)).stdout).toBe('["one",2,"yes"]\n')
   })
 
-  test('tasks lists outcomes, and a large value shows its size', { tags: ['slow'] }, async () => {
+  test('tasks lists outcomes, and a large value shows its size', async () => {
     const large = JSON.stringify('x'.repeat(300 * 1024))
     const listed = async (state: string) => (await queues('tasks', 'ends', '--state', state)).stdout
     const id = await add('ends', 'echo', '-i', large, '--delay', '1d')
@@ -228,7 +218,7 @@ describe('conclave queues', () => {
     expect((await conclave('complete', '--', 'queues', 'retry', '--all', 'lim')).stdout).toBe('limits\n')
   })
 
-  test("status and list explain a stall, and users' text stays text", { tags: ['slow'] }, async () => {
+  test("status and list explain a stall, and users' text stays text", async () => {
     const name = 'stalled\u202e'
     const id = await add(name, 'no\u001b[2J', '-i', '"\\u001b[2J\\u009b"', '--key', '\u001b]0;x\u0007')
     await eventually(async () => (await local.cluster.queue(name).stats()).tasks[0]?.stalled)
@@ -241,35 +231,31 @@ describe('conclave queues', () => {
     expect((await local.cluster.queue(name).stats()).tasks[0]?.stalled).toBeUndefined()
   })
 
-  test(
-    'each view says why a task waits and until when, and end-waits ends that',
-    { tags: ['slow'] },
-    async () => {
-      await using cluster = await connectCluster({ connect: local.connect })
-      const queue = cluster.queue('throttled')
-      let calls = 0
-      await using _ = await queue.work(
-        {
-          sync() {
-            if (++calls === 1) throw new RetryLaterError({ delayMs: 20 * DAY, scope: 'queue' })
-          },
+  test('each view says why a task waits and until when, and end-waits ends that', async () => {
+    await using cluster = await connectCluster({ connect: local.connect })
+    const queue = cluster.queue('throttled')
+    let calls = 0
+    await using _ = await queue.work(
+      {
+        sync() {
+          if (++calls === 1) throw new RetryLaterError({ delayMs: 20 * DAY, scope: 'queue' })
         },
-        { lead: false },
-      )
-      await queues('configure', 'throttled', '--names-take-turns')
-      await queue.add('sync', 1)
-      await queue.drained()
-      const task = await queue.add('sync', 2)
-      for (const words of ['status', 'queues list', 'queues show throttled', `queues task ${task.id}`]) {
-        const { stdout, stderr } = await conclave(...words.split(' '))
-        expect(stdout + stderr).toMatch(/a RetryLaterError has stopped the queue \(until \S+Z\)/)
-      }
-      expect((await queues('tasks', 'throttled')).stdout).toMatch(/waiting .*Z +\S+Z +retryLater/)
-      expect((await queues('end-waits', 'throttled')).stderr).toContain('released 1 delayed task.')
-      await task.result()
-      expect((await queues('show', 'throttled')).stdout).toMatch(/names +take turns/)
-    },
-  )
+      },
+      { lead: false },
+    )
+    await queues('configure', 'throttled', '--names-take-turns')
+    await queue.add('sync', 1)
+    await queue.drained()
+    const task = await queue.add('sync', 2)
+    for (const words of ['status', 'queues list', 'queues show throttled', `queues task ${task.id}`]) {
+      const { stdout, stderr } = await conclave(...words.split(' '))
+      expect(stdout + stderr).toMatch(/a RetryLaterError has stopped the queue \(until \S+Z\)/)
+    }
+    expect((await queues('tasks', 'throttled')).stdout).toMatch(/waiting .*Z +\S+Z +retryLater/)
+    expect((await queues('end-waits', 'throttled')).stderr).toContain('released 1 delayed task.')
+    await task.result()
+    expect((await queues('show', 'throttled')).stdout).toMatch(/names +take turns/)
+  })
 
   test('an own id names a task, which change, run-now and retry act on', async () => {
     const says = async (...words: string[]) => (await queues(...words)).stderr
@@ -301,7 +287,7 @@ describe('conclave queues', () => {
     expect(await says('add', 'own', 'echo', '-i', '1', '-i', '2', '--id', 'b')).toContain('use --id-field')
   })
 
-  test('--all takes a filter, and empty and remove clear a queue', { tags: ['slow'] }, async () => {
+  test('--all takes a filter, and empty and remove clear a queue', async () => {
     const says = async (...words: string[]) => (await queues(...words)).stderr
     await add('bulk', 'flaky', '-i', '2', '-i', '2', '-i', '2', '--attempts', '1', '--key', 'a')
     await add('bulk', 'flaky', '-i', '2', '--attempts', '1', '--key', 'b')

@@ -108,7 +108,7 @@ test('traces - a bulk add has one span to which the attempts only link, and a re
   expect(exporter.getFinishedSpans().at(-1)!.status).toEqual({ code: SpanStatusCode.ERROR, message: 'USAGE' })
 })
 
-test('traces - carry tracestate and baggage to handlers and their children', { tags: ['slow'] }, async () => {
+test('traces - carry tracestate and baggage to handlers and their children', async () => {
   const queue = scene.cluster.queue('baggage')
   const look = () => [
     trace.getActiveSpan()!.spanContext().traceState?.serialize() ?? null,
@@ -148,7 +148,7 @@ test.each(
     'returns after the abort': (_, { signal }) => new Promise(resolve => (signal.onabort = () => resolve(1))),
     blocks: () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 40),
   }),
-)('traces - show the timeout of a handler that %s', { tags: ['slow'] }, async (name, handler) => {
+)('traces - show the timeout of a handler that %s', async (name, handler) => {
   const queue = scene.cluster.queue('late')
   await using _ = await queue.work({ [name]: handler })
   await expect((await queue.add(name, null, { timeoutMs: 20, attempts: 1 })).result()).rejects.toThrow(

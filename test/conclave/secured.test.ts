@@ -59,48 +59,44 @@ test('secured servers - every command takes its credentials and certificates fro
   await server.close()
 })
 
-test(
-  'protect - writes a private file with the connection and a new password, and nodes without it exit',
-  { tags: ['slow'] },
-  async () => {
-    const { authority, server: certificate } = testCertificates()
-    const server = await EmbeddedServer.start({
-      dataDir: path('open-data'),
-      port: 0,
-      secure: { onPlainPort: true, tls: certificate },
-    })
-    mkdirSync(path('open'))
-    writeFileSync(path('open/ca.pem'), authority.cert)
-    writeFileSync(
-      path('open/client.json'),
-      JSON.stringify({ connect: server.connectString, tls: { ca: 'ca.pem' } }),
-    )
-    const open = ['--client-config', 'open/client.json']
-    const run = async (...args: string[]): Promise<[number | null, string]> => {
-      const command = conclave(args)
-      return [(await command.ended).code, command.stderr]
-    }
-    const node = conclave(['join', ...open])
-    await eventually(() => node.stderr.includes('is the leader'), { what: 'a leader' })
-    expect(await run('protect', ...open)).toEqual([
-      2,
-      expect.stringContaining('name a file for a new password'),
-    ])
+test('protect - writes a private file with the connection and a new password, and nodes without it exit', async () => {
+  const { authority, server: certificate } = testCertificates()
+  const server = await EmbeddedServer.start({
+    dataDir: path('open-data'),
+    port: 0,
+    secure: { onPlainPort: true, tls: certificate },
+  })
+  mkdirSync(path('open'))
+  writeFileSync(path('open/ca.pem'), authority.cert)
+  writeFileSync(
+    path('open/client.json'),
+    JSON.stringify({ connect: server.connectString, tls: { ca: 'ca.pem' } }),
+  )
+  const open = ['--client-config', 'open/client.json']
+  const run = async (...args: string[]): Promise<[number | null, string]> => {
+    const command = conclave(args)
+    return [(await command.ended).code, command.stderr]
+  }
+  const node = conclave(['join', ...open])
+  await eventually(() => node.stderr.includes('is the leader'), { what: 'a leader' })
+  expect(await run('protect', ...open)).toEqual([
+    2,
+    expect.stringContaining('name a file for a new password'),
+  ])
 
-    const [code, said] = await run('protect', ...open, '--out', 'new.json')
-    expect([code, statSync(path('new.json')).mode & 0o777]).toEqual([0, 0o600])
-    expect(said).not.toContain(JSON.parse(readFileSync(path('new.json'), 'utf8')).auth[0].auth)
-    expect(await node.ended).toMatchObject({ code: 2 })
-    expect(node.stderr).toContain("cluster 'default' has been protected")
-    expect(await run('protect', '--client-config', 'new.json')).toEqual([
-      0,
-      'Cluster default is protected already.\n',
-    ])
-    expect(await run('protect', ...open, '--out', 'second.json')).toEqual([
-      2,
-      expect.stringContaining('other identities'),
-    ])
-    expect(existsSync(path('second.json'))).toBe(false)
-    await server.close()
-  },
-)
+  const [code, said] = await run('protect', ...open, '--out', 'new.json')
+  expect([code, statSync(path('new.json')).mode & 0o777]).toEqual([0, 0o600])
+  expect(said).not.toContain(JSON.parse(readFileSync(path('new.json'), 'utf8')).auth[0].auth)
+  expect(await node.ended).toMatchObject({ code: 2 })
+  expect(node.stderr).toContain("cluster 'default' has been protected")
+  expect(await run('protect', '--client-config', 'new.json')).toEqual([
+    0,
+    'Cluster default is protected already.\n',
+  ])
+  expect(await run('protect', ...open, '--out', 'second.json')).toEqual([
+    2,
+    expect.stringContaining('other identities'),
+  ])
+  expect(existsSync(path('second.json'))).toBe(false)
+  await server.close()
+})

@@ -48,7 +48,6 @@ function services(...args: readonly string[]): TestProcess {
 describe('conclave services', () => {
   test.concurrent(
     'register - a program is an instance while it is healthy, and the command has its exit code',
-    { tags: ['slow'] },
     async () => {
       const port = await freePort()
       const watcher = services('watch', 'web', '--json')
@@ -88,7 +87,6 @@ describe('conclave services', () => {
 
   test.concurrent(
     'register - says "is listed" only when a slow server has the instance',
-    { tags: ['slow'] },
     async ({ onTestFinished }) => {
       await using proxy = await FaultProxy.start(server.endpoint)
       await using zk = await ZooKeeper.connect(server.connectString)
@@ -130,7 +128,7 @@ describe('conclave services', () => {
     },
   )
 
-  test.concurrent('invalid input - one sentence, and nothing is started', { tags: ['slow'] }, async () => {
+  test.concurrent('invalid input - one sentence, and nothing is started', async () => {
     const unknown = services('maintenance', 'web', 'b')
     const missing = services('register', 'web', '--', 'no-such-program')
     const check = services('register', 'web', '--check', 'tcp://web', '--', 'node', '-e', 'console.log(1)')

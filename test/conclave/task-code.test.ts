@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -68,47 +66,43 @@ function project(files: Record<string, string>) {
   }
 }
 
-test(
-  'code - a changed import is reported for the outdated node alone, whatever other modules nodes have',
-  { tags: ['thorough'] },
-  async () => {
-    const {
-      join: joinWith,
-      write,
-      conclave,
-      gateway,
-    } = project({
-      'tasks.mjs': "import { n } from './n.mjs'\nexport const get = () => n",
-      'n.mjs': 'export const n = 1',
-      'more.mjs': 'export const more = () => 0',
-      'inputs.ndjson': '1\n',
-    })
-    const old = await joinWith('old', 'tasks.mjs')
-    write('n.mjs', 'export const n = 2')
-    const fresh = await joinWith('fresh', 'tasks.mjs')
-    await joinWith('both', 'more.mjs', 'tasks.mjs')
-    const warning = /^Warning: old runs other code than \.\/tasks\.mjs and its imports\..*restart it/
-    expect((await conclave('call', './tasks.mjs#get')).stderr).toMatch(warning)
-    const run = await conclave('run', './tasks.mjs#get', '--from', 'inputs.ndjson', '--envelope')
-    expect(run.stderr).toMatch(warning)
-    expect(JSON.parse(run.stdout)).toMatchObject({ value: 2, codeVersion: expect.stringMatching(/^\w{8}$/) })
+test('code - a changed import is reported for the outdated node alone, whatever other modules nodes have', async () => {
+  const {
+    join: joinWith,
+    write,
+    conclave,
+    gateway,
+  } = project({
+    'tasks.mjs': "import { n } from './n.mjs'\nexport const get = () => n",
+    'n.mjs': 'export const n = 1',
+    'more.mjs': 'export const more = () => 0',
+    'inputs.ndjson': '1\n',
+  })
+  const old = await joinWith('old', 'tasks.mjs')
+  write('n.mjs', 'export const n = 2')
+  const fresh = await joinWith('fresh', 'tasks.mjs')
+  await joinWith('both', 'more.mjs', 'tasks.mjs')
+  const warning = /^Warning: old runs other code than \.\/tasks\.mjs and its imports\..*restart it/
+  expect((await conclave('call', './tasks.mjs#get')).stderr).toMatch(warning)
+  const run = await conclave('run', './tasks.mjs#get', '--from', 'inputs.ndjson', '--envelope')
+  expect(run.stderr).toMatch(warning)
+  expect(JSON.parse(run.stdout)).toMatchObject({ value: 2, codeVersion: expect.stringMatching(/^\w{8}$/) })
 
-    const mixed = `different versions of tasks: ${fresh.codeVersion} on fresh; ${old.codeVersion} on old (`
-    const nodes = await conclave('nodes')
-    expect(nodes.stdout).toMatch(new RegExp(`^old .* ${old.codeVersion}$`, 'm'))
-    expect(nodes.stderr).toContain(mixed)
-    expect((await conclave('status')).stdout).toContain(mixed)
-    const { read } = await gateway()
-    await eventually(async () =>
-      expect(await read('/cluster')).toMatchObject({
-        mixedCode: [{ modules: ['tasks'], versions: [{}, {}] }],
-      }),
-    )
+  const mixed = `different versions of tasks: ${fresh.codeVersion} on fresh; ${old.codeVersion} on old (`
+  const nodes = await conclave('nodes')
+  expect(nodes.stdout).toMatch(new RegExp(`^old .* ${old.codeVersion}$`, 'm'))
+  expect(nodes.stderr).toContain(mixed)
+  expect((await conclave('status')).stdout).toContain(mixed)
+  const { read } = await gateway()
+  await eventually(async () =>
+    expect(await read('/cluster')).toMatchObject({
+      mixedCode: [{ modules: ['tasks'], versions: [{}, {}] }],
+    }),
+  )
 
-    await old.close()
-    expect(await conclave('call', './tasks.mjs#get')).toEqual({ code: 0, stdout: '2\n', stderr: '' })
-  },
-)
+  await old.close()
+  expect(await conclave('call', './tasks.mjs#get')).toEqual({ code: 0, stdout: '2\n', stderr: '' })
+})
 
 test('waiting - a job that no node can run says why', async () => {
   const {
@@ -172,29 +166,25 @@ test.each([
   expect(command.stderr).toContain("has no function 'typo': it exports get\n")
 })
 
-test(
-  'up --watch - runs the new code after a change, keeps the old code after a mistake, and has --env-file',
-  { tags: ['thorough'] },
-  async () => {
-    const { start, write, conclave } = project({
-      'tasks.mjs': "import { word } from './word.mjs'\nexport const say = () => `${word} ${process.env.WHO}`",
-      'word.mjs': "export const word = 'one'",
-      'a.env': 'WHO=nobody',
-      'b.env': '\uFEFF# The reader\r\nWHO="the reader"\r\n',
-    })
-    const files = ['--env-file', 'a.env', '--env-file', 'b.env']
-    const up = start('up', '--nodes', '1', '--tasks', 'tasks.mjs', '--watch', ...files)
-    onTestFinished(async () => void (await up.terminate()))
-    const untilNodes = (count: number) =>
-      eventually(() => expect(up.stderr.match(/ is up /g)).toHaveLength(count))
-    const answer = async () => (await conclave('call', 'say')).stdout
-    await untilNodes(1)
-    write('word.mjs', "export const word = 'two")
-    await eventually(() => expect(up.stderr).toContain('The nodes keep their code: '))
-    expect(await answer()).toContain('one the reader')
-    write('word.mjs', "export const word = 'two'")
-    await untilNodes(2)
-    expect(await answer()).toContain('two the reader')
-    expect(up.stderr).not.toContain('ended with exit code')
-  },
-)
+test('up --watch - runs the new code after a change, keeps the old code after a mistake, and has --env-file', async () => {
+  const { start, write, conclave } = project({
+    'tasks.mjs': "import { word } from './word.mjs'\nexport const say = () => `${word} ${process.env.WHO}`",
+    'word.mjs': "export const word = 'one'",
+    'a.env': 'WHO=nobody',
+    'b.env': '\uFEFF# The reader\r\nWHO="the reader"\r\n',
+  })
+  const files = ['--env-file', 'a.env', '--env-file', 'b.env']
+  const up = start('up', '--nodes', '1', '--tasks', 'tasks.mjs', '--watch', ...files)
+  onTestFinished(async () => void (await up.terminate()))
+  const untilNodes = (count: number) =>
+    eventually(() => expect(up.stderr.match(/ is up /g)).toHaveLength(count))
+  const answer = async () => (await conclave('call', 'say')).stdout
+  await untilNodes(1)
+  write('word.mjs', "export const word = 'two")
+  await eventually(() => expect(up.stderr).toContain('The nodes keep their code: '))
+  expect(await answer()).toContain('one the reader')
+  write('word.mjs', "export const word = 'two'")
+  await untilNodes(2)
+  expect(await answer()).toContain('two the reader')
+  expect(up.stderr).not.toContain('ended with exit code')
+})

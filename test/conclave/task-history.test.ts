@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { setMaxListeners } from 'node:events'
 import { join } from 'node:path'
 import { currentActor, type LogFields } from '@conclave/core'

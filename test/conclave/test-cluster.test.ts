@@ -94,7 +94,6 @@ describe('test cluster', () => {
 
 test.each(['delegate', 'mapThenSleep'])(
   'steps - %s gives up work that no node knows after a day',
-  { tags: ['slow'] },
   async name => {
     await using local = await testCluster({ tasks })
     const queue = local.cluster.queue('flows')
@@ -124,31 +123,27 @@ test.each(['delegate', 'mapThenSleep'])(
 
 afterEach(() => void vi.useRealTimers())
 
-test(
-  'test cluster - works beside fake timers, keeps its time under a new leader, and leaves nothing open',
-  { tags: ['slow'] },
-  async () => {
-    const assertClean = leakGuard()
-    vi.useFakeTimers({ now: Date.UTC(2001, 0, 1) })
-    const local = await testCluster({ tasks, workers: 2 })
-    const queue = local.cluster.queue('faked')
-    const task = await queue.add('echo', 1, { at: Date.now() + 2 * DAY })
-    vi.advanceTimersByTime(7 * DAY)
-    await local.skip(DAY)
-    await local.nodes[0]!.close()
-    expect(await task.info()).toMatchObject({ state: 'delayed' })
-    await local.skip(DAY)
-    expect(await task.info()).toMatchObject({ state: 'succeeded' })
-    expect(new Date(local.nowMs).toISOString()).toMatch(/^2001-01-03T00/)
-    const hanging = await queue.add('hang')
-    const settled = expect(local.settle()).rejects.toMatchObject({ code: 'CLOSED' })
-    await hanging.info()
-    await local.close()
-    await settled
-    vi.useRealTimers()
-    await assertClean()
-  },
-)
+test('test cluster - works beside fake timers, keeps its time under a new leader, and leaves nothing open', async () => {
+  const assertClean = leakGuard()
+  vi.useFakeTimers({ now: Date.UTC(2001, 0, 1) })
+  const local = await testCluster({ tasks, workers: 2 })
+  const queue = local.cluster.queue('faked')
+  const task = await queue.add('echo', 1, { at: Date.now() + 2 * DAY })
+  vi.advanceTimersByTime(7 * DAY)
+  await local.skip(DAY)
+  await local.nodes[0]!.close()
+  expect(await task.info()).toMatchObject({ state: 'delayed' })
+  await local.skip(DAY)
+  expect(await task.info()).toMatchObject({ state: 'succeeded' })
+  expect(new Date(local.nowMs).toISOString()).toMatch(/^2001-01-03T00/)
+  const hanging = await queue.add('hang')
+  const settled = expect(local.settle()).rejects.toMatchObject({ code: 'CLOSED' })
+  await hanging.info()
+  await local.close()
+  await settled
+  vi.useRealTimers()
+  await assertClean()
+})
 
 test('test cluster - a start that fails leaves nothing open', async () => {
   const assertClean = leakGuard()
@@ -158,33 +153,29 @@ test('test cluster - a start that fails leaves nothing open', async () => {
   await assertClean()
 })
 
-test(
-  'test cluster - handlers see the mocks and fake timers of the test, and their waits are skipped',
-  { tags: ['slow'] },
-  async () => {
-    await using local = await testCluster()
-    vi.useFakeTimers()
-    try {
-      const send = vi.fn((to: string) => `sent to ${to}`)
-      const queue = local.cluster.queue('reminders')
-      const task = await queue.add('remind', 'ada')
-      await local.settle()
-      await queue.work({
-        async remind(to: string, { sleep, step }) {
-          await sleep('wait', DAY)
-          return step('send', () => send(to))
-        },
-        hang: (_, { signal }) => new Promise(resolve => signal.addEventListener('abort', resolve)),
-      })
-      await local.settle()
-      expect((await task.info()).state).toBe('parked')
-      expect(send).not.toHaveBeenCalled()
-      await local.skip(DAY)
-      expect(await task.result()).toBe('sent to ada')
-      expect(send).toHaveBeenCalledOnce()
-      await queue.add('hang')
-    } finally {
-      vi.useRealTimers()
-    }
-  },
-)
+test('test cluster - handlers see the mocks and fake timers of the test, and their waits are skipped', async () => {
+  await using local = await testCluster()
+  vi.useFakeTimers()
+  try {
+    const send = vi.fn((to: string) => `sent to ${to}`)
+    const queue = local.cluster.queue('reminders')
+    const task = await queue.add('remind', 'ada')
+    await local.settle()
+    await queue.work({
+      async remind(to: string, { sleep, step }) {
+        await sleep('wait', DAY)
+        return step('send', () => send(to))
+      },
+      hang: (_, { signal }) => new Promise(resolve => signal.addEventListener('abort', resolve)),
+    })
+    await local.settle()
+    expect((await task.info()).state).toBe('parked')
+    expect(send).not.toHaveBeenCalled()
+    await local.skip(DAY)
+    expect(await task.result()).toBe('sent to ada')
+    expect(send).toHaveBeenCalledOnce()
+    await queue.add('hang')
+  } finally {
+    vi.useRealTimers()
+  }
+})

@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -136,7 +134,7 @@ function outputs(output: string): string[] {
     .split('=====\n')
 }
 
-test('zk - each operation prints what zkCli prints', { tags: ['thorough', 'apache-zookeeper'] }, async () => {
+test('zk - each operation prints what zkCli prints', { tags: ['apache-zookeeper'] }, async () => {
   const { java, classPath } = findZooKeeper()!
   const script = OPERATIONS.map(line => `${line.replace('!', '')}\nget /marker\n`).join('')
   const options = ['-XX:TieredStopAtLevel=1', '-Dorg.slf4j.simpleLogger.defaultLogLevel=off']
@@ -167,7 +165,7 @@ test('zk - each operation prints what zkCli prints', { tags: ['thorough', 'apach
 describe('single operations', () => {
   test(
     'json - data that are no text arrive as base64, and numbers of 64 bits as text',
-    { tags: ['smoke'] },
+    { tags: ['quick'] },
     async () => {
       await zk.create('/test', Buffer.from([0xff, 0]))
       const { stdout, code } = await conclaveZk(['get', '--json', '/test'])

@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { ZooKeeper } from '@conclave/client'
 import { EmbeddedServerProcess } from '@conclave/testing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
@@ -33,7 +31,7 @@ describe('docs - the commands print what the documents show', () => {
     expect(examples.filter(example => example.document === document)).not.toEqual([])
   })
 
-  test.each(examples)('docs - the commands at $document:$line', { tags: ['thorough'] }, async example => {
+  test.each(examples)('docs - the commands at $document:$line', async example => {
     const connectString = `${server.connectString}/example-${examples.indexOf(example)}`
     const zk = await ZooKeeper.connect(connectString)
     await zk.ensurePath('/')

@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { EmbeddedServerProcess, leakGuard } from '@conclave/testing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { WITH_PROGRAMS } from './documents.ts'
@@ -27,7 +25,5 @@ describe('docs - the examples print what they claim', () => {
   })
 
   // Most examples wait more than they compute.
-  test.concurrent.each(examples)('docs - the example at $document:$line', { tags: ['thorough'] }, example =>
-    programs.run(example),
-  )
+  test.concurrent.each(examples)('docs - the example at $document:$line', example => programs.run(example))
 })

@@ -28,7 +28,7 @@ describe('docs - the examples of the guide to fencing work', () => {
     await assertClean()
   })
 
-  test('docs - the examples in TypeScript', { tags: ['slow'] }, async () => {
+  test('docs - the examples in TypeScript', async () => {
     const { port } = store.address() as AddressInfo
     const examples = examplesIn(GUIDE).map(example => ({
       ...example,

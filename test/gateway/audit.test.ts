@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { hostname, userInfo } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { inspect } from 'node:util'

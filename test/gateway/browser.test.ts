@@ -46,7 +46,7 @@ function engine(): EmbeddedEngine {
 
 test(
   'overview - it shows the leader, and who takes over when it is killed',
-  { tags: ['browser', 'smoke'] },
+  { tags: ['browser', 'ci'] },
   async () => {
     const headline = page.locator('h1')
     await headline.getByText(`leads ${NODES - 1} workers on 1 host`).waitFor()
@@ -348,7 +348,7 @@ test('configuration - it can be edited and rolled back, and must be JSON', optio
 
 test(
   'lessons - the end of a leader wakes everybody or one candidate, and costs tasks, the job or nothing',
-  { ...options, tags: [...options.tags, 'thorough'] },
+  { ...options, tags: [...options.tags] },
   async () => {
     const lessonFolders = (): string[] =>
       readdirSync(folder.path).filter(name => name.startsWith('conclave-lesson-'))

@@ -74,7 +74,7 @@ describe('jobs', () => {
     expect((await api(`/jobs/${id}`)).status).toBe(404)
   })
 
-  test('jobs - failures are counted by their kind', { tags: ['slow'] }, async () => {
+  test('jobs - failures are counted by their kind', async () => {
     const { id } = (await (
       await api('/jobs?task=fails&attempts=1', { method: 'POST', body: '1\n2' })
     ).json()) as {
@@ -254,7 +254,7 @@ test('servers - their load, and the sessions as far as the server tells', async 
   })
 })
 
-test('read-only - the gateway says so, and refuses every change', { tags: ['slow'] }, async () => {
+test('read-only - the gateway says so, and refuses every change', async () => {
   await using readOnly = await startGateway(cluster, { readOnly: true })
   const ask = (path: string, options?: RequestInit): Promise<Response> =>
     fetch(`${readOnly.url}/api/v1${path}`, options)
@@ -282,7 +282,7 @@ test('errors - a wrong parameter is named in one line', async () => {
 
 const documented = ['docs/guides/http-api.md', 'docs/reference/rules/http-api.md'].flatMap(commandsIn)
 
-test.each(documented)('docs - the commands at $document:$line', { tags: ['slow'] }, async example => {
+test.each(documented)('docs - the commands at $document:$line', async example => {
   await using runner = new CommandRunner()
   await runner.run(example, { API: `${gateway.url}/api/v1` })
 })
@@ -327,7 +327,7 @@ test('description - each reference leads to a schema, counted from the root of t
   expect(names).toEqual(expect.arrayContaining(['Problem', 'NewTask', 'TaskError']))
 })
 
-test('description - the replies match its schemas', { tags: ['slow'] }, async () => {
+test('description - the replies match its schemas', async () => {
   const { paths } = withLocalSchemas<ApiDocument>(await (await api('/openapi.json')).text())
   const reads = Object.entries(paths).flatMap(([path, { get }]) => {
     const schema = get?.responses[200]?.content['application/json']?.schema
@@ -365,27 +365,23 @@ test('proxy - nginx is told not to buffer streams', async () => {
   await job.remove()
 })
 
-test(
-  'events - a thousand clients follow the cluster, and nothing is left when they go',
-  { tags: ['slow'] },
-  async () => {
-    const { host, port } = gateway.endpoint
-    let heard = 0
-    const clients = Array.from({ length: 1_000 }, () => {
-      const socket = connect(port, host)
-      socket.write(`GET /api/v1/events HTTP/1.1\r\nHost: ${host}:${port}\r\n\r\n`)
-      let figures = 0
-      socket.setEncoding('utf8').on('data', (chunk: string) => {
-        const isDone = figures >= 3
-        figures += chunk.split('event: figures').length - 1
-        // The first ones come at once, and the others once per second.
-        if (!isDone && figures >= 3) heard++
-      })
-      return socket
+test('events - a thousand clients follow the cluster, and nothing is left when they go', async () => {
+  const { host, port } = gateway.endpoint
+  let heard = 0
+  const clients = Array.from({ length: 1_000 }, () => {
+    const socket = connect(port, host)
+    socket.write(`GET /api/v1/events HTTP/1.1\r\nHost: ${host}:${port}\r\n\r\n`)
+    let figures = 0
+    socket.setEncoding('utf8').on('data', (chunk: string) => {
+      const isDone = figures >= 3
+      figures += chunk.split('event: figures').length - 1
+      // The first ones come at once, and the others once per second.
+      if (!isDone && figures >= 3) heard++
     })
-    await eventually(() => heard === 1_000)
-    expect(gateway.eventClients).toBe(1_000)
-    for (const socket of clients) socket.destroy()
-    await eventually(() => gateway.eventClients === 0)
-  },
-)
+    return socket
+  })
+  await eventually(() => heard === 1_000)
+  expect(gateway.eventClients).toBe(1_000)
+  for (const socket of clients) socket.destroy()
+  await eventually(() => gateway.eventClients === 0)
+})

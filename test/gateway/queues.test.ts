@@ -35,7 +35,7 @@ const read = async (path: string) => (await ask('GET', path)).body
 const add = async (queue: string, task: object): Promise<string> =>
   (await ask('POST', `/queues/${queue}/tasks`, task)).body.id
 
-test('a task is added, and has a result', { tags: ['slow'] }, async () => {
+test('a task is added, and has a result', async () => {
   const added = await ask('POST', '/queues/plain/tasks', { task: 'echo', input: { n: 1 } })
   const { id } = added.body
   expect([added.status, added.body]).toEqual([201, { id, isDuplicate: false }])
@@ -129,27 +129,23 @@ test('rich values are shown as plain data', async () => {
   expect((await read(`/tasks/${id}`)).result).toEqual(plain)
 })
 
-test(
-  'a full queue answers 429, and a bulk add names the tasks that did fit',
-  { tags: ['slow'] },
-  async () => {
-    const task = { task: 'echo', input: 'x'.repeat(1_000) }
-    await ask('PATCH', '/queues/roomy/settings', { isPaused: true, maxBytes: 1_500 })
-    await ask('PATCH', '/queues/full/settings', { isPaused: true, maxBytes: 1_500 })
-    await ask('POST', '/queues/full/tasks/bulk', [task, task])
-    // `waitMs` also limits the first commit. A short wait would end with 504 whenever the disk is slow.
-    const [bulk, one] = await Promise.all([
-      ask('POST', '/queues/roomy/tasks/bulk', [task, task, task, task]),
-      ask('POST', '/queues/full/tasks', task),
-    ])
-    expect(bulk).toMatchObject({ status: 507, body: { code: 'PARTLY_ADDED' } })
-    expect(bulk.body.added).toHaveLength(2)
-    const ids = (tasks: { id: string }[]) => tasks.map(({ id }) => id)
-    expect(ids(bulk.body.added)).toEqual(ids((await read('/queues/roomy/tasks')).tasks))
-    expect(one).toMatchObject({ status: 429, body: { code: 'QUEUE_FULL', outcome: 'not-applied' } })
-    expect(one.headers.get('Retry-After')).toBe('1')
-  },
-)
+test('a full queue answers 429, and a bulk add names the tasks that did fit', async () => {
+  const task = { task: 'echo', input: 'x'.repeat(1_000) }
+  await ask('PATCH', '/queues/roomy/settings', { isPaused: true, maxBytes: 1_500 })
+  await ask('PATCH', '/queues/full/settings', { isPaused: true, maxBytes: 1_500 })
+  await ask('POST', '/queues/full/tasks/bulk', [task, task])
+  // `waitMs` also limits the first commit. A short wait would end with 504 whenever the disk is slow.
+  const [bulk, one] = await Promise.all([
+    ask('POST', '/queues/roomy/tasks/bulk', [task, task, task, task]),
+    ask('POST', '/queues/full/tasks', task),
+  ])
+  expect(bulk).toMatchObject({ status: 507, body: { code: 'PARTLY_ADDED' } })
+  expect(bulk.body.added).toHaveLength(2)
+  const ids = (tasks: { id: string }[]) => tasks.map(({ id }) => id)
+  expect(ids(bulk.body.added)).toEqual(ids((await read('/queues/roomy/tasks')).tasks))
+  expect(one).toMatchObject({ status: 429, body: { code: 'QUEUE_FULL', outcome: 'not-applied' } })
+  expect(one.headers.get('Retry-After')).toBe('1')
+})
 
 test('a request does not wait behind a more patient add', async () => {
   const queue = scene.cluster.queue('crowded', { waitMs: 600_000 })
@@ -219,7 +215,7 @@ test('failures arrive as server-sent events', async () => {
   ])
 })
 
-test('metrics and troubles show dead letters and stalled tasks', { tags: ['slow'] }, async () => {
+test('metrics and troubles show dead letters and stalled tasks', async () => {
   await read(`/tasks/${await add('watched', { task: 'needsFile', input: scene.path('never') })}/result`)
   await add('watched', { task: 'echo', needs: ['gpu'] })
   const lines = [
@@ -284,7 +280,7 @@ describe('a cluster without nodes', () => {
     expect(await empty.cluster.queues.exist()).toBe(false)
   })
 
-  test('adding works, and a scrape says that no leader answers', { tags: ['slow'] }, async () => {
+  test('adding works, and a scrape says that no leader answers', async () => {
     await using idle = await open('idle')
     expect((await idle.ask('POST', '/queues/q/tasks', { task: 'echo' })).status).toBe(201)
     const [metrics, queues] = await Promise.all([

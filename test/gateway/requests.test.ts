@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { connectCluster, joinCluster, type Cluster, type ClusterNode } from '@conclave/cluster'
 import { startGateway, type Gateway, type Problem } from '@conclave/gateway'
 import { eventually, InMemoryServer } from '@conclave/testing'

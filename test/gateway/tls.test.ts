@@ -62,41 +62,37 @@ function ask(url: string, headers = {}, method = 'GET'): Promise<IncomingMessage
   })
 }
 
-test(
-  'tls - the gateway and the registry use renewed files, and keep the old ones while the new are unusable',
-  { tags: ['slow'] },
-  async () => {
-    const { publish, tls } = mountedSecret('renewed')
-    const logger = new KeptLog()
-    const options = { tls, logger, tokensFile: writeTokens(scene.path('tokens.json')) }
-    await using gateway = await startGateway(scene.cluster, options)
-    await using registry = await serveRegistry(scene.cluster.zk, { ...options, consul: 0, eureka: 0 })
-    const ports = [gateway.endpoint, ...Object.values(registry.endpoints)].map(({ port }) => port)
-    const expectServed = async (cert: string): Promise<void> =>
-      expect(await Promise.all(ports.map(fingerprintAt))).toEqual(ports.map(() => fingerprintOf(cert)))
-    const stream = await ask(`${gateway.url}/api/v1/events`, headersOf('ada'))
-    const apps = await ask(`https://127.0.0.1:${ports[2]}/eureka/apps`, headersOf('support'))
-    expect([stream.statusCode, apps.statusCode]).toEqual([200, 200])
-    for (const port of ports)
-      await expect(fetch(`http://127.0.0.1:${port}/livez`)).rejects.toThrow('fetch failed')
+test('tls - the gateway and the registry use renewed files, and keep the old ones while the new are unusable', async () => {
+  const { publish, tls } = mountedSecret('renewed')
+  const logger = new KeptLog()
+  const options = { tls, logger, tokensFile: writeTokens(scene.path('tokens.json')) }
+  await using gateway = await startGateway(scene.cluster, options)
+  await using registry = await serveRegistry(scene.cluster.zk, { ...options, consul: 0, eureka: 0 })
+  const ports = [gateway.endpoint, ...Object.values(registry.endpoints)].map(({ port }) => port)
+  const expectServed = async (cert: string): Promise<void> =>
+    expect(await Promise.all(ports.map(fingerprintAt))).toEqual(ports.map(() => fingerprintOf(cert)))
+  const stream = await ask(`${gateway.url}/api/v1/events`, headersOf('ada'))
+  const apps = await ask(`https://127.0.0.1:${ports[2]}/eureka/apps`, headersOf('support'))
+  expect([stream.statusCode, apps.statusCode]).toEqual([200, 200])
+  for (const port of ports)
+    await expect(fetch(`http://127.0.0.1:${port}/livez`)).rejects.toThrow('fetch failed')
 
-    for (const [cert, key, reason] of [
-      [elsewhere.cert, client.key, 'is not the key'],
-      [elsewhere.cert + authority.cert.slice(0, 200), elsewhere.key, 'tls.crt is incomplete'],
-    ] as const) {
-      publish(cert, key)
-      await eventually(
-        () => logger.entries.filter(entry => String(entry['reason']).includes(reason)).length === 2,
-      )
-      await expectServed(server.cert)
-    }
-    publish(elsewhere.cert + authority.cert, elsewhere.key)
-    await eventually(() => logger.withMessage('TLS uses the renewed certificate').length === 2)
-    await expectServed(elsewhere.cert)
-    await once(stream, 'data')
-    stream.destroy()
-  },
-)
+  for (const [cert, key, reason] of [
+    [elsewhere.cert, client.key, 'is not the key'],
+    [elsewhere.cert + authority.cert.slice(0, 200), elsewhere.key, 'tls.crt is incomplete'],
+  ] as const) {
+    publish(cert, key)
+    await eventually(
+      () => logger.entries.filter(entry => String(entry['reason']).includes(reason)).length === 2,
+    )
+    await expectServed(server.cert)
+  }
+  publish(elsewhere.cert + authority.cert, elsewhere.key)
+  await eventually(() => logger.withMessage('TLS uses the renewed certificate').length === 2)
+  await expectServed(elsewhere.cert)
+  await once(stream, 'data')
+  stream.destroy()
+})
 
 test('tls - the owner is recognized, the cookie is secure, and a silent connection does not delay the end', async () => {
   const gateway = await startGateway(scene.cluster, { tls: mountedSecret('owner').tls })
@@ -138,7 +134,6 @@ test.each([
   { words: ['services', 'serve', '--consul', '0'], path: '/v1/kv/a' },
 ])(
   'tls - conclave $words.0 serves it, admits the tokens of a file, and prints audit lines',
-  { tags: ['slow'] },
   async ({ words, path }) => {
     const { certFile, keyFile } = mountedSecret(words[0]!).tls
     const files = [

@@ -7,7 +7,6 @@ import { conclave, start } from './support/command.ts'
 import { hubScene } from './support/scene.ts'
 
 const TIME = String.raw`\d{4}-[\d-]+T[\d:]+Z`
-const SLOW = { tags: ['slow'] }
 
 const sentence = (nodeId: string) =>
   `${nodeId}(/q)? has been absent since ${TIME}, and its work moves by ${TIME}`
@@ -20,7 +19,7 @@ const tokenOf = (url: string) => /conclave_[\w-]+/.exec(url)![0]
 
 test.concurrent(
   'absent workers - the commands name the worker and its times, and can declare it dead',
-  SLOW,
+
   async ({ expect }) => {
     await using absent = await absenceScene()
     const { nodeId, first, second, env } = absent
@@ -134,7 +133,7 @@ test.concurrent(
 // `workerTimeoutMs` would also shorten the seat, whose end lets every drain end.
 test.concurrent(
   'absent workers - a drain ends with the lease, while the worker is still registered',
-  SLOW,
+
   async ({ expect }) => {
     await using absent = await absenceScene(null)
     const operator = await absent.scene.connect({ connect: absent.env.CONCLAVE_CONNECT })
@@ -147,7 +146,7 @@ test.concurrent(
 
 test.concurrent(
   'absent workers - the commands set a lease, and show an interrupted attempt',
-  SLOW,
+
   async ({ expect }) => {
     await using scene = await hubScene()
     const run = (line: string) => conclave(line.split(' '), { CONCLAVE_CONNECT: scene.url })

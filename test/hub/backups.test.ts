@@ -1,4 +1,3 @@
-// @module-tag slow
 import { cpSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { eventually, InMemoryServer } from '@conclave/testing'

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { eventually } from '@conclave/testing'
 import { batched } from 'conclave'
 import { expect, test } from 'vitest'

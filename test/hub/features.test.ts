@@ -33,7 +33,7 @@ test('hub - queues are read and changed while no worker runs, and then a handler
   expect(scene.log.filter(({ level }) => level === 'error')).toEqual([])
 })
 
-test("hub - a handler's async context does not reach the next task", { tags: ['slow'] }, async () => {
+test("hub - a handler's async context does not reach the next task", async () => {
   await using scene = await hubScene()
   const queue = (await scene.connect()).queue('q')
   const user = new AsyncLocalStorage()
@@ -45,7 +45,7 @@ test("hub - a handler's async context does not reach the next task", { tags: ['s
   expect(new Set(await Promise.all(tasks.map(task => task.result())))).toEqual(new Set([null]))
 })
 
-test('hub - a node without a port runs jobs, maps, calls and partitions', { tags: ['slow'] }, async () => {
+test('hub - a node without a port runs jobs, maps, calls and partitions', async () => {
   await using scene = await hubScene()
   const tokens: bigint[] = []
   const node = await scene.join({
@@ -83,7 +83,7 @@ test('hub - a node without a port runs jobs, maps, calls and partitions', { tags
   await eventually(() => observer.status.workers.length === 0)
 })
 
-test('hub - runs schedules', { tags: ['slow'] }, async () => {
+test('hub - runs schedules', async () => {
   await using scene = await hubScene()
   const cluster = await scene.connect()
   await expect(cluster.schedule('tick', 'now and then', 'tick')).rejects.toThrow(UsageError)

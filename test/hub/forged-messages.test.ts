@@ -1,4 +1,3 @@
-// @module-tag slow
 import { deferred, nodeClock } from '@conclave/core'
 import { expect, test } from 'vitest'
 import { resolveConnection } from '../../packages/cluster/dist/connect/options.js'

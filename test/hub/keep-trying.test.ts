@@ -1,4 +1,3 @@
-// @module-tag slow
 import { once } from 'node:events'
 import { cpSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { createServer, type Socket } from 'node:net'
@@ -90,7 +89,7 @@ test('hub - is found among closed, rude and silent addresses', async () => {
   expect(await cluster.queue('q').count()).toBe(0)
 })
 
-test('hub - a worker and a node recover after their release is removed', { tags: ['thorough'] }, async () => {
+test('hub - a worker and a node recover after their release is removed', async () => {
   await using scene = await hubScene()
   const release = join(scene.folder, 'release')
   await assemble(join(release, 'node_modules/conclave'))
@@ -165,24 +164,20 @@ test('hub - a worker and a node recover after their release is removed', { tags:
   await worker.kill()
 })
 
-test(
-  'a program on embedded: says why it cannot start its server after its release is removed',
-  { tags: ['thorough'] },
-  async () => {
-    await using folder = temporaryFolder()
-    const [release, data] = [join(folder.path, 'release'), join(folder.path, 'data')]
-    await assemble(join(release, 'node_modules/conclave'))
-    cpSync(join(ROOT, 'package.json'), join(release, 'node_modules/conclave/package.json'))
-    const code = `
+test('a program on embedded: says why it cannot start its server after its release is removed', async () => {
+  await using folder = temporaryFolder()
+  const [release, data] = [join(folder.path, 'release'), join(folder.path, 'data')]
+  await assemble(join(release, 'node_modules/conclave'))
+  cpSync(join(ROOT, 'package.json'), join(release, 'node_modules/conclave/package.json'))
+  const code = `
     import { connectCluster } from 'conclave'
     await (await connectCluster()).queue('q').add('run')
     setInterval(() => {}, 60_000)
     console.log('ready')`
-    await using application = program(code, `embedded:${data}`, release)
-    await application.line(line => line === 'ready' || undefined)
-    rmSync(release, { recursive: true })
-    process.kill(readServerAddress(data)!.pid, 'SIGKILL')
-    await eventually(() => /cannot connect again.*its file for the embedded server/.test(application.stderr))
-    await application.kill()
-  },
-)
+  await using application = program(code, `embedded:${data}`, release)
+  await application.line(line => line === 'ready' || undefined)
+  rmSync(release, { recursive: true })
+  process.kill(readServerAddress(data)!.pid, 'SIGKILL')
+  await eventually(() => /cannot connect again.*its file for the embedded server/.test(application.stderr))
+  await application.kill()
+})

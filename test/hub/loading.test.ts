@@ -15,12 +15,8 @@ report()
 newAccess()
 report()`
 
-test(
-  'hub - commands load no server, and only a new certificate loads its libraries',
-  { tags: ['slow'] },
-  () => {
-    const options = { cwd: import.meta.dirname, encoding: 'utf8' } as const
-    const output = execFileSync(process.execPath, ['--input-type=module', '-e', PROGRAM], options)
-    expect(output).toBe('\nserver/dist\nserver/dist,asn1js\n')
-  },
-)
+test('hub - commands load no server, and only a new certificate loads its libraries', () => {
+  const options = { cwd: import.meta.dirname, encoding: 'utf8' } as const
+  const output = execFileSync(process.execPath, ['--input-type=module', '-e', PROGRAM], options)
+  expect(output).toBe('\nserver/dist\nserver/dist,asn1js\n')
+})

@@ -29,7 +29,7 @@ async function expectRefusal(hubs: ThreeHubs, place: string): Promise<void> {
   expect(filesOf(hubs.pathOf(''))).toEqual(before)
 }
 
-test('newer lock - stops embedded:, a hub and the commands, and stays', { tags: ['slow'] }, async () => {
+test('newer lock - stops embedded:, a hub and the commands, and stays', async () => {
   await using folder = temporaryFolder()
   const file = join(folder.path, LOCK)
   writeNewer(file)

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { deferred } from '@conclave/core'
@@ -7,7 +6,7 @@ import { eventually, freePort } from '@conclave/testing'
 import { expect, test } from 'vitest'
 import { all, hubScene } from './support/scene.ts'
 
-test('hub - handlers, adds, reads and submissions outlast its restart', { tags: ['smoke'] }, async () => {
+test('hub - handlers, adds, reads and submissions outlast its restart', { tags: ['quick'] }, async () => {
   await using scene = await hubScene()
   await scene.join({ queues: {} })
   const cluster = await scene.connect()

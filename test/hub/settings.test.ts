@@ -10,21 +10,17 @@ import { hubScene, TASKS } from './support/scene.ts'
 
 afterEach(() => void vi.unstubAllEnvs())
 
-test(
-  'settings - a URL with its quotes leads the library and the commands to the hub',
-  { tags: ['slow'] },
-  async () => {
-    await using scene = await hubScene()
-    const CONCLAVE_CONNECT = `'${scene.url}'\r`
-    vi.stubEnv('CONCLAVE_CONNECT', CONCLAVE_CONNECT)
-    await using cluster = await connectCluster()
-    await cluster.queue('q').add('run')
-    expect(await (await scene.connect()).queue('q').count()).toBe(1)
-    await using zk = await client.ZooKeeper.connect(CONCLAVE_CONNECT)
-    await zk.create('/note', 'on the hub')
-    expect((await conclave(['zk', 'get', '/note'], { CONCLAVE_CONNECT })).stdout).toBe('on the hub')
-  },
-)
+test('settings - a URL with its quotes leads the library and the commands to the hub', async () => {
+  await using scene = await hubScene()
+  const CONCLAVE_CONNECT = `'${scene.url}'\r`
+  vi.stubEnv('CONCLAVE_CONNECT', CONCLAVE_CONNECT)
+  await using cluster = await connectCluster()
+  await cluster.queue('q').add('run')
+  expect(await (await scene.connect()).queue('q').count()).toBe(1)
+  await using zk = await client.ZooKeeper.connect(CONCLAVE_CONNECT)
+  await zk.create('/note', 'on the hub')
+  expect((await conclave(['zk', 'get', '/note'], { CONCLAVE_CONNECT })).stdout).toBe('on the hub')
+})
 
 test('settings - a program takes servers, credentials and the session timeout from the variables of the commands', async () => {
   await using folder = temporaryFolder()
@@ -48,23 +44,19 @@ test('settings - a program takes servers, credentials and the session timeout fr
 test.each([
   ['', 'CONCLAVE_CONNECT is empty'],
   ['conclav://app:hunter2@127.0.0.1:1', 'CONCLAVE_CONNECT is neither'],
-])(
-  'settings - the library and the commands refuse CONCLAVE_CONNECT=%s alike',
-  { tags: ['slow'] },
-  async (text, problem) => {
-    vi.stubEnv('CONCLAVE_CONNECT', text)
-    const { code, stderr } = await conclave(['status'], { CONCLAVE_CONNECT: text })
-    expect([code, stderr]).toEqual([2, expect.stringContaining(problem)])
-    const refusal = { code: 'USAGE', message: stderr.replace('conclave: ', '').trim() }
-    await expect(ZooKeeper.connect()).rejects.toMatchObject(refusal)
-    await expect(connectCluster()).rejects.toMatchObject(refusal)
-    await expect(joinCluster({})).rejects.toMatchObject(refusal)
-    await expect(startAgent({ nodes: 0, command: ['true'] })).rejects.toMatchObject(refusal)
-    await expect(startLocalCluster({ tasks: TASKS })).rejects.toMatchObject(refusal)
-  },
-)
+])('settings - the library and the commands refuse CONCLAVE_CONNECT=%s alike', async (text, problem) => {
+  vi.stubEnv('CONCLAVE_CONNECT', text)
+  const { code, stderr } = await conclave(['status'], { CONCLAVE_CONNECT: text })
+  expect([code, stderr]).toEqual([2, expect.stringContaining(problem)])
+  const refusal = { code: 'USAGE', message: stderr.replace('conclave: ', '').trim() }
+  await expect(ZooKeeper.connect()).rejects.toMatchObject(refusal)
+  await expect(connectCluster()).rejects.toMatchObject(refusal)
+  await expect(joinCluster({})).rejects.toMatchObject(refusal)
+  await expect(startAgent({ nodes: 0, command: ['true'] })).rejects.toMatchObject(refusal)
+  await expect(startLocalCluster({ tasks: TASKS })).rejects.toMatchObject(refusal)
+})
 
-test('settings - the variables of a hub may have quotes', { tags: ['slow'] }, async () => {
+test('settings - the variables of a hub may have quotes', async () => {
   await using folder = temporaryFolder()
   const env = { CONCLAVE_HUB_DATA: '"data"', CONCLAVE_HUB_BACKUPS: "'saved'", CONCLAVE_HUB_PORT: '"0"' }
   await using hub = start(['hub'], env, folder.path)

@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { renameSync } from 'node:fs'
 import { join } from 'node:path'
 import { eventually } from '@conclave/testing'

@@ -12,7 +12,7 @@ function warnings() {
   return { messages, logger: { log: (level, message) => void (level === 'warn' && messages.push(message)) } }
 }
 
-test('hub - each option that cannot work warns once, and the others do not', { tags: ['slow'] }, async () => {
+test('hub - each option that cannot work warns once, and the others do not', async () => {
   await using scene = await hubScene()
   const namesOf = async use => {
     const { messages, logger } = warnings()
@@ -39,21 +39,17 @@ test('hub - each option that cannot work warns once, and the others do not', { t
   expect(await namesOf(async logger => (await startAgent({ ...agent, logger })).close())).toEqual(['store'])
 })
 
-test(
-  'hub - a node says once that it never leads, but only to a program that asks',
-  { tags: ['slow'] },
-  async () => {
-    await using scene = await hubScene()
-    for (const ask of [node => node.on('role', () => {}), node => node.role]) {
-      const { messages, logger } = warnings()
-      const node = await scene.join({ logger })
-      expect(messages).toEqual([])
-      ask(node)
-      ask(node)
-      expect(messages).toEqual([expect.stringMatching(/no node gets the role leader.*LeaderElection/)])
-    }
-  },
-)
+test('hub - a node says once that it never leads, but only to a program that asks', async () => {
+  await using scene = await hubScene()
+  for (const ask of [node => node.on('role', () => {}), node => node.role]) {
+    const { messages, logger } = warnings()
+    const node = await scene.join({ logger })
+    expect(messages).toEqual([])
+    ask(node)
+    ask(node)
+    expect(messages).toEqual([expect.stringMatching(/no node gets the role leader.*LeaderElection/)])
+  }
+})
 
 test('hot reload - work warns only if an open worker runs the same tasks with other code', async () => {
   await using scene = await hubScene()
@@ -73,30 +69,26 @@ test('hot reload - work warns only if an open worker runs the same tasks with ot
   expect(messages.slice(1)).toEqual([expect.stringContaining("queue 'other' already")])
 })
 
-test(
-  'hot reload - a program without a logger hears of it, also on the embedded server',
-  { tags: ['slow'] },
-  async () => {
-    await using folder = temporaryFolder()
-    const program = `
+test('hot reload - a program without a logger hears of it, also on the embedded server', async () => {
+  await using folder = temporaryFolder()
+  const program = `
     import { connectCluster, EmbeddedEngine } from 'conclave'
     const clusters = [await connectCluster(), await connectCluster()]
     for (const cluster of clusters) await cluster.queue('q').work(() => {})
     for (const cluster of clusters) await cluster.close()
     await new EmbeddedEngine(${JSON.stringify(folder.path)}).stop()`
-    const child = new TestProcess(process.execPath, ['--input-type=module', '-e', program], {
-      env: { CONCLAVE_CONNECT: `embedded:${folder.path}`, CONCLAVE_CLUSTER: 'shop' },
-      cwd: import.meta.dirname,
-    })
-    expect((await child.ended).code).toBe(0)
-    expect(child.stderr.match(/(?<=ConclaveWarning: )[^:]*/g)).toEqual([
-      'CONCLAVE_CLUSTER has no effect outside of an agent',
-      expect.stringContaining("queue 'q' already"),
-    ])
-  },
-)
+  const child = new TestProcess(process.execPath, ['--input-type=module', '-e', program], {
+    env: { CONCLAVE_CONNECT: `embedded:${folder.path}`, CONCLAVE_CLUSTER: 'shop' },
+    cwd: import.meta.dirname,
+  })
+  expect((await child.ended).code).toBe(0)
+  expect(child.stderr.match(/(?<=ConclaveWarning: )[^:]*/g)).toEqual([
+    'CONCLAVE_CLUSTER has no effect outside of an agent',
+    expect.stringContaining("queue 'q' already"),
+  ])
+})
 
-test('hub - names the settings that it does not use, and still starts', { tags: ['slow'] }, async () => {
+test('hub - names the settings that it does not use, and still starts', async () => {
   await using scene = await hubScene()
   const [backup, config] = ['old.backup', 'client.json'].map(name => join(scene.folder, name))
   await scene.hub.service.backup(backup!, {})
@@ -127,7 +119,7 @@ test('hub - names the settings that it does not use, and still starts', { tags: 
 test.for([
   ['127.0.0.1:7100,127.0.0.2:7100,127.0.0.3:7100', true],
   ['127.0.0.1:7100,127.0.0.2:7100,127.0.0.3', false],
-] as const)('hub - --port beside --peers %s warns: %s', { tags: ['slow'] }, async ([peers, warns]) => {
+] as const)('hub - --port beside --peers %s warns: %s', async ([peers, warns]) => {
   await using folder = temporaryFolder()
   // The hub then ends, because it has no secret.
   const { stderr } = await conclave(['hub', '--data', folder.path, '--port', '7000', '--peers', peers])
@@ -135,33 +127,26 @@ test.for([
   expect(stderr.includes('--port has no effect')).toBe(warns)
 })
 
-test(
-  'up - with a hub, each option and each control works, or says once that it cannot',
-  { tags: ['slow'] },
-  async () => {
-    await using scene = await hubScene()
-    const flags = ['--priority', '1', '--store', scene.folder, '--host', '127.0.0.1', '--health-port', '0']
-    await using up = start(['up', '-n', '2', '--tasks', fileURLToPath(TASKS), ...flags], {
-      CONCLAVE_CONNECT: scene.url,
-    })
-    const nodesUp = () => up.stderr.match(/^\S+(?= is up)/gm) ?? []
-    const url = await eventually(() => nodesUp().length === 2 && /dashboard is at (\S+)/.exec(up.stderr)?.[1])
-    const ask = (path: string, method = 'GET') => fetch(`${url}api/v1/${path}`, { method })
-    const [node] = nodesUp()
+test('up - with a hub, each option and each control works, or says once that it cannot', async () => {
+  await using scene = await hubScene()
+  const flags = ['--priority', '1', '--store', scene.folder, '--host', '127.0.0.1', '--health-port', '0']
+  await using up = start(['up', '-n', '2', '--tasks', fileURLToPath(TASKS), ...flags], {
+    CONCLAVE_CONNECT: scene.url,
+  })
+  const nodesUp = () => up.stderr.match(/^\S+(?= is up)/gm) ?? []
+  const url = await eventually(() => nodesUp().length === 2 && /dashboard is at (\S+)/.exec(up.stderr)?.[1])
+  const ask = (path: string, method = 'GET') => fetch(`${url}api/v1/${path}`, { method })
+  const [node] = nodesUp()
 
-    expect(await (await ask('cluster')).json()).toMatchObject({ unavailableControls: ['isolate'] })
-    expect(await (await ask(`nodes/${node}/isolate`, 'POST')).json()).toMatchObject({
-      status: 400,
-      detail: expect.stringContaining('not with a hub'),
-    })
-    expect(await (await ask('sessions')).json()).toMatchObject({
-      refused: [{ words: ['cons', 'dump', 'wchc'] }],
-    })
-    await ask(`nodes/${node}/kill`, 'POST')
-    await eventually(() => nodesUp().length === 3)
-    expect(up.stderr.match(/(?<=^Warning: the option )\w+(?= has no effect)/gm)).toEqual([
-      'priority',
-      'store',
-    ])
-  },
-)
+  expect(await (await ask('cluster')).json()).toMatchObject({ unavailableControls: ['isolate'] })
+  expect(await (await ask(`nodes/${node}/isolate`, 'POST')).json()).toMatchObject({
+    status: 400,
+    detail: expect.stringContaining('not with a hub'),
+  })
+  expect(await (await ask('sessions')).json()).toMatchObject({
+    refused: [{ words: ['cons', 'dump', 'wchc'] }],
+  })
+  await ask(`nodes/${node}/kill`, 'POST')
+  await eventually(() => nodesUp().length === 3)
+  expect(up.stderr.match(/(?<=^Warning: the option )\w+(?= has no effect)/gm)).toEqual(['priority', 'store'])
+})

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { EmbeddedServer } from '@conclave/server'
 import { eventually, freePort, temporaryFolder, TestProcess } from '@conclave/testing'
 import { connectCluster, EmbeddedEngine, TaskCancelledError } from 'conclave'

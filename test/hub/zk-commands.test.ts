@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { conclave } from './support/command.ts'
 import { hubScene } from './support/scene.ts'

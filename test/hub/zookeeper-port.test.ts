@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { spawn } from 'node:child_process'
 import { Resolver } from 'node:dns/promises'
 import { once } from 'node:events'

@@ -1,4 +1,4 @@
-import { cpSync, mkdirSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, renameSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { temporaryFolder, TestProcess } from '@conclave/testing'
 import { defaultDataFolder, EmbeddedEngine } from 'conclave'
@@ -50,15 +50,20 @@ export class Project implements AsyncDisposable {
 
   /** Makes the tarballs in `beside('release')`, and returns the path of the one that contains everything. */
   async pack(...options: string[]): Promise<string> {
-    const shared = process.env['CONCLAVE_TEST_TARBALL']
-    if (shared !== undefined && options.includes('--no-parts')) {
-      const copy = join(this.beside('release'), basename(shared))
-      cpSync(shared, copy)
-      return copy
-    }
     const script = join(root, 'scripts/pack.mjs')
-    const [tarball] = await this.run([process.execPath, script, ...options, this.beside('release')])
-    return tarball!
+    const packInto = async (folder: string) =>
+      (await this.run([process.execPath, script, ...options, folder]))[0]!
+    const shared = process.env['CONCLAVE_TEST_TARBALLS']
+    if (shared === undefined || !options.includes('--no-parts')) return packInto(this.beside('release'))
+    const findShared = () => readdirSync(shared).find(name => name.endsWith('.tgz'))
+    if (findShared() === undefined) {
+      // Another worker must not find half a tarball.
+      const draft = await packInto(mkdtempSync(join(shared, 'draft-')))
+      renameSync(draft, join(shared, basename(draft)))
+    }
+    const copy = join(this.beside('release'), findShared()!)
+    cpSync(join(shared, basename(copy)), copy)
+    return copy
   }
 
   async install(...args: string[]): Promise<void> {

@@ -16,7 +16,6 @@ test.for([
   ['faulty', 1],
 ] as const)(
   'closeOnSignal - a %s service leaves, answers, hands over, and exits with %i',
-  { tags: ['slow'] },
   async ([kind, code]) => {
     await using server = await inMemoryServer()
     await using zk = await ZooKeeper.connect(server.connectString)

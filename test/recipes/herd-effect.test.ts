@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { expect, test } from 'vitest'
 import { countWakeUps } from '../../bench/recipes/herd-effect.ts'
 

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 
 import { join } from 'node:path'
 import { eventually } from '@conclave/testing'
@@ -147,7 +147,7 @@ describe.concurrent('cluster of a387db4 with auth', () => {
 })
 
 describe.concurrent('additions of 3a6d54c', () => {
-  test('jobs, large values, schedules, fleet and partitions - continue', { tags: ['smoke'] }, async () => {
+  test('jobs, large values, schedules, fleet and partitions - continue', { tags: ['quick'] }, async () => {
     await using data = await open('3a6d54c')
     await using cluster = await connectCluster({ connect: data.connect, cluster: 'features' })
     expect(await cluster.status()).toMatchObject({

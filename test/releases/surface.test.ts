@@ -1,3 +1,5 @@
+// @module-tag ci
+
 /** @module-tag compiler */
 
 import { readdirSync } from 'node:fs'

@@ -60,31 +60,27 @@ function comparable(line: string): string {
     .replace(/user=([^\t]*)/, (_, users: string) => `user=${users.split(',').sort().join(',')}`)
 }
 
-test(
-  'audit log - every line equals that of Apache ZooKeeper',
-  { tags: ['apache-zookeeper', 'smoke'] },
-  async () => {
-    await using apache = await ApacheZooKeeper.start({
-      settings: { 'audit.enable': 'true' },
-      systemProperties: { 'org.slf4j.simpleLogger.log.org.apache.zookeeper.audit.Slf4jAuditLogger': 'info' },
-    })
-    await work(apache.endpoint)
-    const theirs = (): string[] =>
-      apache.process.stderr.split('\n').flatMap(line => line.split('Slf4jAuditLogger - ').slice(1))
-    await eventually(() => theirs().some(line => line.includes('ephemeralZNode')), { what: 'the last line' })
+test('audit log - every line equals that of Apache ZooKeeper', { tags: ['apache-zookeeper'] }, async () => {
+  await using apache = await ApacheZooKeeper.start({
+    settings: { 'audit.enable': 'true' },
+    systemProperties: { 'org.slf4j.simpleLogger.log.org.apache.zookeeper.audit.Slf4jAuditLogger': 'info' },
+  })
+  await work(apache.endpoint)
+  const theirs = (): string[] =>
+    apache.process.stderr.split('\n').flatMap(line => line.split('Slf4jAuditLogger - ').slice(1))
+  await eventually(() => theirs().some(line => line.includes('ephemeralZNode')), { what: 'the last line' })
 
-    await using folder = temporaryFolder()
-    const ours: string[] = []
-    const server = await EmbeddedServer.start({
-      dataDir: folder.path,
-      port: 0,
-      audit: event => ours.push(auditLine(event)),
-    })
-    await work(server.endpoint)
-    expect(ours.map(comparable)).toEqual(theirs().map(comparable))
-    await server.close()
-  },
-)
+  await using folder = temporaryFolder()
+  const ours: string[] = []
+  const server = await EmbeddedServer.start({
+    dataDir: folder.path,
+    port: 0,
+    audit: event => ours.push(auditLine(event)),
+  })
+  await work(server.endpoint)
+  expect(ours.map(comparable)).toEqual(theirs().map(comparable))
+  await server.close()
+})
 
 test('audit log - a server whose user id has no name writes it, too', async () => {
   await using folder = temporaryFolder()

@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { execFileSync } from 'node:child_process'
 import { mkdtemp, rm, rmdir } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

@@ -83,7 +83,7 @@ test("hostile bytes - an impossible length ends an open session's connection", a
   await session.ended
 })
 
-test('hostile bytes - random requests disturb no other client', { tags: ['slow'] }, async () => {
+test('hostile bytes - random requests disturb no other client', async () => {
   const operations = [...Object.values(OpCode), 0, 99, 1_000, -100]
   // A fixed seed makes failures repeatable.
   let state = 12_345

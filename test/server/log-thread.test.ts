@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { fileURLToPath } from 'node:url'
 import { ZooKeeper } from '@conclave/client'
 import { EmbeddedServerProcess, eventually, leakGuard } from '@conclave/testing'

@@ -1,7 +1,8 @@
 import type { Endpoint } from '@conclave/core'
 import { ZooKeeper, type ConnectOptions } from '@conclave/client'
 import { ApacheZooKeeper, EmbeddedServerProcess, leakGuard } from '@conclave/testing'
-import { afterAll, afterEach, beforeAll, beforeEach, describe } from 'vitest'
+import { afterAll, afterEach, beforeAll, beforeEach, describe, vi } from 'vitest'
+import { debianZooKeeper } from '../../scripts/zookeeper.mjs'
 
 /** What tests can do with every kind of server. */
 export interface RunningServer extends AsyncDisposable {
@@ -44,6 +45,16 @@ export const apacheZooKeeper: Engine = {
   name: 'Apache ZooKeeper',
   tags: ['apache-zookeeper'],
   start: options => ApacheZooKeeper.start(options),
+}
+
+/** The older release that existing ensembles have. */
+const debianEngine: Engine = {
+  name: "Debian's ZooKeeper",
+  tags: ['debian-zookeeper'],
+  start(options) {
+    vi.stubEnv('CONCLAVE_ZOOKEEPER_HOME', debianZooKeeper)
+    return ApacheZooKeeper.start(options).finally(() => vi.unstubAllEnvs())
+  },
 }
 
 export const engines: readonly Engine[] = [embeddedServer, apacheZooKeeper]
@@ -104,9 +115,20 @@ export class EngineFixture {
   }
 }
 
+type Suite = (fixture: EngineFixture) => void
+
 /** Runs one suite against each engine. */
-export function describeEachEngine(title: string, suite: (fixture: EngineFixture) => void): void {
-  for (const engine of engines) {
+export function describeEachEngine(title: string, suite: Suite): void {
+  describeOn(engines, title, suite)
+}
+
+/** Runs one suite against each engine, and against Debian's ZooKeeper. */
+export function describeEachRelease(title: string, suite: Suite): void {
+  describeOn([...engines, debianEngine], title, suite)
+}
+
+function describeOn(chosen: readonly Engine[], title: string, suite: Suite): void {
+  for (const engine of chosen) {
     describe(`${title}, on ${engine.name}`, { tags: engine.tags }, () => {
       const fixture = new EngineFixture(engine)
       let assertClean: () => Promise<void>

@@ -44,22 +44,18 @@ test('TestProcess - terminate kills a process that ignores SIGTERM', async () =>
   expect(await child.terminate(50)).toEqual({ code: null, signal: 'SIGKILL' })
 })
 
-test(
-  'TestProcess - processes and folders do not outlive a test process that is killed',
-  { tags: ['slow'] },
-  async () => {
-    const tester = run(`
+test('TestProcess - processes and folders do not outlive a test process that is killed', async () => {
+  const tester = run(`
     import { TestProcess, temporaryFolder } from ${JSON.stringify(testing)}
     const child = new TestProcess(process.execPath, ['-e', 'setInterval(() => {}, 1000)'])
     console.log(JSON.stringify({ pid: child.pid, path: temporaryFolder().path }))
     setInterval(() => {}, 1000)
   `)
-    const { pid, path } = await tester.line(line => JSON.parse(line) as { pid: number; path: string })
-    expect(isAlive(pid)).toBe(true)
-    await tester.kill()
-    await eventually(() => !isAlive(pid) && !existsSync(path))
-  },
-)
+  const { pid, path } = await tester.line(line => JSON.parse(line) as { pid: number; path: string })
+  expect(isAlive(pid)).toBe(true)
+  await tester.kill()
+  await eventually(() => !isAlive(pid) && !existsSync(path))
+})
 
 test('TestProcess - does not keep the test process alive', async () => {
   const child = run(`

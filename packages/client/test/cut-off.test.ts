@@ -48,7 +48,7 @@ async function mirror(zk: ZooKeeper, watch: PersistentWatch, paths: Set<string>)
 
 test.each(Array.from({ length: 10 }, (_, seed) => seed))(
   'clients that live on while frozen, late or cut off - what they are told is true (seed %d)',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async seed => {
     const simulated = await SimulatedServer.start({ seed })
     const { clock, connectString } = simulated

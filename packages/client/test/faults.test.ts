@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 
 import fc from 'fast-check'
 import { expect, test } from 'vitest'

@@ -87,7 +87,7 @@ async function tunnels(onStream, secret = '') {
   }
 }
 
-test('tunnel - a heartbeat leaves with the next frame, or else alone', { tags: ['slow'] }, async () => {
+test('tunnel - a heartbeat leaves with the next frame, or else alone', { tags: ['ci'] }, async () => {
   let heard = ''
   using pair = await tunnels((_, stream) => stream.start({ onData: bytes => (heard += bytes), onClose() {} }))
   const [first, second] = [pair.open('first'), pair.open('second')]
@@ -107,7 +107,7 @@ test('tunnel - a heartbeat leaves with the next frame, or else alone', { tags: [
 
 test(
   'tunnel - a small message waits behind at most one window of a large value',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async () => {
     let largeBytes = 0
     const before = deferred<number>()

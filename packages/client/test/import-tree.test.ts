@@ -99,7 +99,7 @@ test.each([
   expect((await zk.getChildren('/a')).children).toEqual([])
 })
 
-test('import - a line without an end is refused at the limit', { tags: ['slow'] }, async () => {
+test('import - a line without an end is refused at the limit', { tags: ['ci'] }, async () => {
   const chunk = Buffer.alloc(1 << 20, 'a')
   async function* endless() {
     for (;;) yield chunk

@@ -298,7 +298,7 @@ describe('helpers', () => {
 
   test(
     'deleteRecursive - it takes a few transactions, each far below the limit of a request',
-    { tags: ['slow'] },
+    { tags: ['ci'] },
     async () => {
       await zk.create('/wide')
       const paths = Array.from({ length: 1_000 }, (_, i) => `/wide/${String(i).padStart(500, '0')}`)
@@ -320,7 +320,7 @@ describe('helpers', () => {
 
   test(
     'walk - each znode comes before those below it, and what is not there does not come',
-    { tags: ['slow'] },
+    { tags: ['ci'] },
     async () => {
       for (let i = 0; i < 150; i++) await zk.ensurePath(`/w/${i % 15}/${i}`)
       const seen = new Set<string>()

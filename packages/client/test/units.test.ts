@@ -94,7 +94,7 @@ describe('rebalancing', () => {
     ['some are replaced', names(1, 4), names(3, 6)],
     ['all are replaced', names(1, 3), names(4, 6)],
     ['more are added than removed', names(1, 3), names(3, 7)],
-  ])('spread - when %s, clients end up evenly on the new list', { tags: ['slow'] }, (_, before, after) => {
+  ])('spread - when %s, clients end up evenly on the new list', { tags: ['ci'] }, (_, before, after) => {
     const clients = 30_000
     const load = new Map(after.map(server => [server, 0]))
     for (let i = 0; i < clients; i++) {

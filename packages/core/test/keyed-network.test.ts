@@ -111,21 +111,17 @@ describe('keyed network', () => {
     expect(await echo(endpoint, 'hello')).toBe('hello')
   })
 
-  it(
-    'a handshake that never ends - is ended, however many bytes still come',
-    { tags: ['slow'] },
-    async () => {
-      const socket = stranger(await listenAsEcho(), Buffer.from([22, 3, 1, 1, 0]))
-      let timer: Timer
-      const drip = (): void => {
-        socket.write(Buffer.from([1]))
-        timer = nodePlatform.clock.setTimer(100, drip)
-      }
-      drip()
-      await once(socket, 'close')
-      timer!.cancel()
-    },
-  )
+  it('a handshake that never ends - is ended, however many bytes still come', { tags: ['ci'] }, async () => {
+    const socket = stranger(await listenAsEcho(), Buffer.from([22, 3, 1, 1, 0]))
+    let timer: Timer
+    const drip = (): void => {
+      socket.write(Buffer.from([1]))
+      timer = nodePlatform.clock.setTimer(100, drip)
+    }
+    drip()
+    await once(socket, 'close')
+    timer!.cancel()
+  })
 
   it('close - does not wait for handshakes', async () => {
     const endpoint = await listenAsEcho()

@@ -294,7 +294,7 @@ test('durable - it refuses an address with a port, but no IPv6 address', async (
 
 test(
   'durable - six hours of instances that expire or leave, each of a new service, leave no znode and no timer',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async () => {
     const zk = await ZooKeeper.connect(simulated.connectString, {
       platform: simulated.process().platform,

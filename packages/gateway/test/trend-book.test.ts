@@ -45,7 +45,7 @@ test('trend - a new queue, a new leader and a removed queue count from zero', ()
 test.each([
   { queues: MAX_ENTRIES / 10, kept: 10 },
   { queues: MAX_ENTRIES / 10 + 1, kept: 9 },
-])('trend - $queues busy queues keep $kept samples', { tags: ['slow'] }, ({ queues, kept }) => {
+])('trend - $queues busy queues keep $kept samples', { tags: ['ci'] }, ({ queues, kept }) => {
   const book = new TrendBook()
   for (let sample = 0; sample <= 10; sample++) {
     const all = Array.from({ length: queues }, (_, i) => queue(String(i), sample))

@@ -138,7 +138,7 @@ test.each(['noLeader', 'foreignStore', 'storeDown', 'fullDisk', 'memory'] as con
   },
 )
 
-test('health - under mixed faults on each hub, a hub with a quorum serves', { tags: ['slow'] }, () => {
+test('health - under mixed faults on each hub, a hub with a quorum serves', { tags: ['ci'] }, () => {
   const all: Faults[] = [{}, ...Object.values(FAULTS).filter(each => each !== FAULTS.quorum)]
   for (const first of all)
     for (const second of all)

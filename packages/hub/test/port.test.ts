@@ -144,7 +144,7 @@ test("hub's port - a client without a secret stays for ten seconds", async () =>
   expect(application.isOpen).toBe(true)
 })
 
-test("hub's port - idle clients lock no application out", { tags: ['slow'] }, async () => {
+test("hub's port - idle clients lock no application out", { tags: ['ci'] }, async () => {
   await using scene = await portScene()
   const earlier = await scene.application()
   const [oldest, second] = [await scene.secure(), await scene.plain()]

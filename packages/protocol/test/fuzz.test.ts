@@ -47,7 +47,7 @@ describe('hostile bytes', () => {
     return []
   })
 
-  test('real records - cut short anywhere they are read or refused', { tags: ['slow'] }, () => {
+  test('real records - cut short anywhere they are read or refused', { tags: ['ci'] }, () => {
     for (const { codec, body } of samples) {
       for (let length = 0; length < body.length; length++)
         readOrRefuse(codec, Buffer.from(body.subarray(0, length)))

@@ -114,7 +114,7 @@ describe('jute', () => {
 
   test(
     'writer - any sequence of values is read back, whatever the buffer had to grow to',
-    { tags: ['slow'] },
+    { tags: ['ci'] },
     () => {
       const value = fc.oneof(
         fc.record({ kind: fc.constant('int32' as const), value: fc.integer() }),

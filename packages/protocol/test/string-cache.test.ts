@@ -20,7 +20,7 @@ test('string cache - whatever was read before, a string is that of its bytes', (
   )
 })
 
-test('string cache - more strings than it has places for', { tags: ['slow'] }, () => {
+test('string cache - more strings than it has places for', { tags: ['ci'] }, () => {
   const strings = new StringCache()
   for (let round = 0; round < 2; round++) {
     for (let i = 0; i < 10_000; i++) {

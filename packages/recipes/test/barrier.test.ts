@@ -93,7 +93,7 @@ describe('barrier', () => {
 describe('double barrier', () => {
   test.each(Array.from({ length: 6 }, (_, seed) => seed))(
     'rounds - all start together and end together, however late their messages are (seed %d)',
-    { tags: ['slow'] },
+    { tags: ['ci'] },
     async seed => {
       const random = seededRandom(seed)
       const { clock } = simulated

@@ -6,7 +6,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 
 test.each(Array.from({ length: 12 }, (_, seed) => seed))(
   'counter with faults - each increment counts once, or says that nobody knows (seed %d)',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async seed => {
     await using simulated = await SimulatedServer.start({ seed })
     const { clock, connectString } = simulated

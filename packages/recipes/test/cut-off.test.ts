@@ -31,7 +31,7 @@ const SEEDS = Array.from({ length: 10 }, (_, seed) => seed)
 
 test.each(Object.keys(RECIPES).flatMap(recipe => SEEDS.map(seed => ({ recipe, seed }))))(
   '$recipe - of processes that are frozen, late or cut off, never two hold it, and in the end one does (seed $seed)',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async ({ recipe, seed }) => {
     const simulated = await SimulatedServer.start({ seed })
     const { clock, connectString } = simulated

@@ -110,7 +110,7 @@ describe('leader election', () => {
 
   test(
     'cut off - the lease ends before the session can have expired, by the own clock',
-    { tags: ['slow'] },
+    { tags: ['ci'] },
     async () => {
       const proxy = await FaultProxy.start(server.endpoint)
       const client = await connect(proxy.connectString)

@@ -85,7 +85,7 @@ describe.for([
 ])('$name, stopped by the $by', ({ name, by, ownLimitMs }) => {
   test.for([true, false])(
     'the function returns in time: %s - the right lasts until then, or until the limit',
-    { tags: ['slow'] },
+    { tags: ['ci'] },
     async isInTime => {
       const { zk, stop, events, finish } = await holderAndSuccessor(ALL[name]!, ownLimitMs)
       const stopping = by === 'client' ? zk.close() : stop()

@@ -64,7 +64,7 @@ describe('on a follower', () => {
 
   test.each(Object.entries(CUTS))(
     '%s cut at any time - never two holders',
-    { tags: ['slow'] },
+    { tags: ['ci'] },
     async (_, directions) => {
       const other = await connect(simulated)
       for (let cutAfterMs = 0; cutAfterMs < TIMEOUT_MS / 2; cutAfterMs += 131) {

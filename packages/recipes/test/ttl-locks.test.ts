@@ -250,7 +250,7 @@ test('TtlLocks - a blocked waiter says why once, delays no shorter lock, and ent
   expect([entered, logged.length]).toEqual([['bob', 'ann'], 3])
 })
 
-test('TtlLocks - expired locks do not pile up', { tags: ['slow'] }, async () => {
+test('TtlLocks - expired locks do not pile up', { tags: ['ci'] }, async () => {
   await locks.acquire('kept', { ...ann, ttlMs: 60_000 })
   for (let count = 0; count < 200; count++) {
     await locks.acquire(`order-${count}`, { ...bob, ttlMs: 1 })
@@ -294,7 +294,7 @@ test.each(['unproven', 'deleted', 'closed'])(
   },
 )
 
-test('TtlLocks - any text is a name, up to the limits', { tags: ['slow'] }, async () => {
+test('TtlLocks - any text is a name, up to the limits', { tags: ['ci'] }, async () => {
   const odd = ['.', '..', 'a/b', 'a%2Fb', '\0', '🔒', 'x'.repeat(1_000)]
   const names = Array.from({ length: 1_000 }, (_, index) => odd[index] ?? String(index))
   await locks.acquire(names, ann)

@@ -1,9 +1,10 @@
-// @module-tag slow
+// @module-tag ci
 
 import type { ZooKeeper } from '@conclave/client'
 import { LeaderElection, Lock, Semaphore, type Lease } from '@conclave/recipes'
 import { runWithFaults, type FaultRunBehaviour } from '@conclave/testing'
 import { describe, expect, test } from 'vitest'
+import { seeds } from '../../../test/support/seeds.ts'
 import { caching, NODE, TREE } from './support/caching.ts'
 import { configChanges } from './support/config-changes.ts'
 import { COUNTER, counting, SHARED_VALUE } from './support/counting.ts'
@@ -22,9 +23,7 @@ import { electing } from './support/wake-ups.ts'
 import { waitingAtBarrier } from './support/waiting-at-barrier.ts'
 import { writingWithFence } from './support/writing-with-fence.ts'
 
-/** `npm run test:faults` sets other seeds. */
-const FIRST_SEED = Number(process.env['CONCLAVE_SEED'] ?? 0)
-const SEEDS = Number(process.env['CONCLAVE_SEEDS'] ?? 3)
+const SEEDS = seeds(3)
 
 const campaign = (zk: ZooKeeper, path: string, signal: AbortSignal): Promise<Lease> =>
   new LeaderElection(zk, path).campaign({ signal })
@@ -59,7 +58,7 @@ const RECIPES: Readonly<Record<string, () => FaultRunBehaviour>> = {
 test.each(Object.entries(RECIPES))(
   '%s with a fault at any message - its invariants hold, and all participants recover',
   async (_, behaviour) => {
-    for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) await runWithFaults(seed, behaviour())
+    for (const seed of SEEDS) await runWithFaults(seed, behaviour())
   },
   3_600_000,
 )
@@ -72,7 +71,7 @@ const EXCLUSIVE = Object.entries(RECIPES).filter(([name]) =>
 test.each(EXCLUSIVE)(
   '%s on followers that are cut off - its invariants hold, and all participants recover',
   async (_, behaviour) => {
-    for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
+    for (const seed of SEEDS) {
       await runWithFaults(seed, behaviour(), { ensemble: true })
     }
   },
@@ -80,7 +79,7 @@ test.each(EXCLUSIVE)(
 )
 
 describe('the runs with faults', () => {
-  test.each(Object.entries(FLAWS))('find a recipe that %s', { tags: ['thorough'] }, async (_, flaw) => {
+  test.each(Object.entries(FLAWS))('find a recipe that %s', { tags: ['full'] }, async (_, flaw) => {
     const acquire: typeof campaign = (zk, path, signal) => {
       if (!Object.hasOwn(zk, 'isFlawed')) flaw.add(Object.assign(zk, { isFlawed: true }))
       return campaign(zk, path, signal)

@@ -99,7 +99,7 @@ test("checks - a check cannot write with the rights of the process's owner", asy
 
 test(
   'checks - one of two processes runs each check, and the other takes over',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async () => {
     const first = await serving()
     const second = await serving({}, first.engine)

@@ -154,7 +154,7 @@ test('dns - other questions get an error, and are not forwarded', async () => {
 
 test(
   'dns - a large answer is shuffled and truncated over UDP, and Node.js gets all of it over TCP',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async () => {
     const { durable, ask, server } = await start()
     await Promise.all(

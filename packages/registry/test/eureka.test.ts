@@ -80,7 +80,7 @@ test.each([
   ['POST UP, PUT OUT_OF_SERVICE, DELETE UP', 'UP'],
 ])(
   "eureka - after %s, the status is %s, as in Netflix's server",
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async (steps, expected) => {
     const { eureka, native } = await serving()
     for (const [method, status] of steps.split(', ').map(step => step.split(' ')))
@@ -179,7 +179,7 @@ test("eureka - every value fits the type that Java's clients have for it", async
   )
 })
 
-test('eureka - a lease ends without renewals', { tags: ['slow'] }, async () => {
+test('eureka - a lease ends without renewals', { tags: ['ci'] }, async () => {
   const { eureka, catalog } = await serving()
   expect((await eureka('POST', 'apps/ORDERS', spring({ leaseInfo: { durationInSecs: 1 } }))).status).toBe(204)
   await eventually(() => catalog.size === 0)

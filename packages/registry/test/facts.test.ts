@@ -175,7 +175,7 @@ const WRITERS = ['node', 'consul', 'eureka', 'spring']
 
 test.each(WRITERS)(
   'facts - those of an instance of %s with TLS reach all interfaces, and so does maintenance',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async name => {
     const { writers, maintainers, allRead } = await interfaces()
     await writers[name]!(true, true)

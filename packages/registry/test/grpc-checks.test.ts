@@ -60,31 +60,27 @@ test('gRPC checks - only SERVING passes, and the rules of other checks apply', a
   expect((await run((await webServer((_, response) => response.end())).port)).status).toBe('critical')
 })
 
-test(
-  'gRPC checks - a client of Consul registers one with TLS and thresholds',
-  { tags: ['slow'] },
-  async () => {
-    const server = await healthServer(true)
-    expect((await run(server.port, { useTls: true })).output).toContain('certificate')
-    const consul = await (await consulFixture())()
-    const Check = {
-      GRPC: `127.0.0.1:${server.port}/shop.Orders`,
-      GRPCUseTLS: true,
-      TLSSkipVerify: true,
-      TLSServerName: 'orders.test',
-      Interval: '1s',
-      FailuresBeforeWarning: 1,
-      FailuresBeforeCritical: 1_000,
-    }
-    await consul.put('agent/service/register', { Name: 'orders', Check })
-    const check = async () => (await consul.get('health/checks/orders')).json[0]
-    await eventually(async () => (await check()).Status === 'passing')
-    server.isServing = false
-    await eventually(async () => (await check()).Status === 'warning')
-    expect(await check()).toMatchObject({ Type: 'grpc', Output: expect.stringContaining('NOT_SERVING') })
-    expect(server.serverName).toBe('orders.test')
-  },
-)
+test('gRPC checks - a client of Consul registers one with TLS and thresholds', { tags: ['ci'] }, async () => {
+  const server = await healthServer(true)
+  expect((await run(server.port, { useTls: true })).output).toContain('certificate')
+  const consul = await (await consulFixture())()
+  const Check = {
+    GRPC: `127.0.0.1:${server.port}/shop.Orders`,
+    GRPCUseTLS: true,
+    TLSSkipVerify: true,
+    TLSServerName: 'orders.test',
+    Interval: '1s',
+    FailuresBeforeWarning: 1,
+    FailuresBeforeCritical: 1_000,
+  }
+  await consul.put('agent/service/register', { Name: 'orders', Check })
+  const check = async () => (await consul.get('health/checks/orders')).json[0]
+  await eventually(async () => (await check()).Status === 'passing')
+  server.isServing = false
+  await eventually(async () => (await check()).Status === 'warning')
+  expect(await check()).toMatchObject({ Type: 'grpc', Output: expect.stringContaining('NOT_SERVING') })
+  expect(server.serverName).toBe('orders.test')
+})
 
 test.each([
   [{}, 'pcwp', 'pcwp'],

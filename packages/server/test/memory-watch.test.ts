@@ -91,7 +91,7 @@ test.each([
 
 test.each([ArrayBuffer, SharedArrayBuffer])(
   'memory - the gauge counts a buffer of %o only while it lives',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   Kind => {
     const gauge = new MemoryGauge(() => {})
     gauge.close()

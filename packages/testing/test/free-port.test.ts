@@ -22,7 +22,7 @@ test('freePort - leaves the port to the caller, and marks its block for other pr
   await expect(listenOn(port + 9)).rejects.toMatchObject({ code: 'EADDRINUSE' })
 })
 
-test('freePort - keeps no process alive, and never runs out of ports', { tags: ['slow'] }, async () => {
+test('freePort - keeps no process alive, and never runs out of ports', { tags: ['ci'] }, async () => {
   const servers = () => process.getActiveResourcesInfo().filter(kind => kind === 'TCPServerWrap').length
   const before = servers()
   for (let count = 0; count < 2_001; count++) await freePort()

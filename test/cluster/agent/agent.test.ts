@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { fork } from 'node:child_process'
 import { availableParallelism } from 'node:os'
 import { fileURLToPath } from 'node:url'
@@ -76,7 +74,7 @@ describe('agent', () => {
     })
   })
 
-  test('freeze - a node without a sign of life is killed and replaced', { tags: ['smoke'] }, async () => {
+  test('freeze - a node without a sign of life is killed and replaced', { tags: ['quick'] }, async () => {
     const warnings: unknown[] = []
     const log = (level, message, fields) => level === 'warn' && warnings.push({ message, ...fields })
     await using agent = await start('join', { healing: { maxSilenceMs: 2_000 }, logger: { log } })

@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { rmSync, symlinkSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { EmbeddedServer } from '@conclave/server'
@@ -13,7 +11,7 @@ const PASSING = { health: () => ({ check: () => true }) }
 
 test(
   'any program - each copy learns the servers, the cluster, its number and a port',
-  { tags: ['smoke'] },
+  { tags: ['quick'] },
   async () => {
     const { agent, untilUp, connect, name } = await open()
     await agent(
@@ -107,7 +105,7 @@ env -i sleep 600 & echo $! >> pids
 (setsid sleep 600 & echo $! >> pids)
 echo $$ >> pids; wait`
 
-test('processes - all of a killed copy end before its successor starts', { tags: ['smoke'] }, async () => {
+test('processes - all of a killed copy end before its successor starts', { tags: ['quick'] }, async () => {
   const { agent: start, lines, path } = await open({ 'family.sh': FAMILY })
   const agent = await start(['sh', path('family.sh')])
   const pids = await eventually(() => lines('pids').length === 4 && lines('pids').map(Number))
@@ -120,17 +118,13 @@ test.each([
   ['SIGKILL', ''],
   ['SIGKILL', "trap '' TERM"],
   ['SIGINT', "trap '' TERM"],
-] as const)(
-  'processes - none outlives an agent that gets %s (%s)',
-  { tags: ['thorough'] },
-  async (signal, trap) => {
-    const { conclave, lines } = await open({ 'family.sh': `${trap}\n${FAMILY}` })
-    const up = conclave('up -n 1 --drain-timeout 100ms -- sh family.sh')
-    await eventually(() => lines('pids').length === 4)
-    up.signal(signal)
-    await eventually(() => !lines('pids').map(Number).some(isRunning))
-  },
-)
+] as const)('processes - none outlives an agent that gets %s (%s)', async (signal, trap) => {
+  const { conclave, lines } = await open({ 'family.sh': `${trap}\n${FAMILY}` })
+  const up = conclave('up -n 1 --drain-timeout 100ms -- sh family.sh')
+  await eventually(() => lines('pids').length === 4)
+  up.signal(signal)
+  await eventually(() => !lines('pids').map(Number).some(isRunning))
+})
 
 test.each([[['npm', 'start']], [['sh', '-c', 'node app.cjs; true']]])(
   'stop - the program behind %j gets one SIGTERM, and time to finish',
@@ -157,35 +151,30 @@ test.each([
   expect([(await up.ended).code, up.stderr]).toEqual([code, expect.stringContaining(text)])
 })
 
-test(
-  'healing - goes on after an outage of what a task module needs, and the probes report the outage',
-  { tags: ['thorough'] },
-  async () => {
-    const { conclave, untilUp, path, write } = await open({
-      'tasks.mjs': "(await import('node:fs')).statSync('database'); export function f() {}",
-      database: '',
-    })
-    const port = await freePort()
-    const up = conclave(`up -n 1 --slots 1 --tasks tasks.mjs --health-port ${port} --start-timeout 6s`)
-    const untilProbes = (text: string) =>
-      eventually(
-        async () => expect([await ask(port, 'livez'), await ask(port, 'readyz')]).toEqual([text, text]),
-        { everyMs: 100 },
-      )
-    await untilProbes('ok\n')
-    const [first] = await untilUp(1)
-    rmSync(path('database'))
-    process.kill(first!.pid!, 'SIGKILL')
-    await untilProbes('not ok\n')
-    write('database', '')
-    await untilProbes('ok\n')
-    expect(up.stderr).toMatch(/has ended: .*ENOENT/)
-  },
-)
+test('healing - goes on after an outage of what a task module needs, and the probes report the outage', async () => {
+  const { conclave, untilUp, path, write } = await open({
+    'tasks.mjs': "(await import('node:fs')).statSync('database'); export function f() {}",
+    database: '',
+  })
+  const port = await freePort()
+  const up = conclave(`up -n 1 --slots 1 --tasks tasks.mjs --health-port ${port} --start-timeout 6s`)
+  const untilProbes = (text: string) =>
+    eventually(
+      async () => expect([await ask(port, 'livez'), await ask(port, 'readyz')]).toEqual([text, text]),
+      { everyMs: 100 },
+    )
+  await untilProbes('ok\n')
+  const [first] = await untilUp(1)
+  rmSync(path('database'))
+  process.kill(first!.pid!, 'SIGKILL')
+  await untilProbes('not ok\n')
+  write('database', '')
+  await untilProbes('ok\n')
+  expect(up.stderr).toMatch(/has ended: .*ENOENT/)
+})
 
 test.each(['-- node app.cjs', '--slots 1 --tasks tasks.mjs'])(
   'healing - up %s follows a link that a deployment removes and replaces',
-  { tags: ['thorough'] },
   async words => {
     const release = (name: string) => ({
       [`${name}/app.cjs`]: web(`'${name}'`),
@@ -246,16 +235,12 @@ test('healing - one of the first copies hangs while the others listen, and is re
   await eventually(() => Promise.all(started.nodes().map(({ port }) => ask(port))), { everyMs: 100 })
 })
 
-test(
-  'healing - a program with an absolute path returns without its working folder',
-  { tags: ['thorough'] },
-  async () => {
-    const { conclave, untilUp, path } = await open({ 'app.cjs': web('process.cwd()'), 'gone/file': '' })
-    const up = conclave(['up', '-n', '1', '--', 'node', path('app.cjs')], { cwd: 'gone' })
-    await eventually(() => up.stderr.includes('The dashboard'))
-    const old = await untilUp(1)
-    rmSync(path('gone'), { recursive: true })
-    process.kill(old[0]!.pid!, 'SIGKILL')
-    expect(await ask((await untilUp(1, old))[0]!.port)).toContain('conclave-missing-folder')
-  },
-)
+test('healing - a program with an absolute path returns without its working folder', async () => {
+  const { conclave, untilUp, path } = await open({ 'app.cjs': web('process.cwd()'), 'gone/file': '' })
+  const up = conclave(['up', '-n', '1', '--', 'node', path('app.cjs')], { cwd: 'gone' })
+  await eventually(() => up.stderr.includes('The dashboard'))
+  const old = await untilUp(1)
+  rmSync(path('gone'), { recursive: true })
+  process.kill(old[0]!.pid!, 'SIGKILL')
+  expect(await ask((await untilUp(1, old))[0]!.port)).toContain('conclave-missing-folder')
+})

@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { eventually, freePort } from '@conclave/testing'
@@ -13,7 +11,7 @@ const BROKEN = 'process.exit(2)'
 
 test(
   'restart - the only copy serves until its successor is up, and survives bad versions',
-  { tags: ['smoke'] },
+  { tags: ['quick'] },
   async () => {
     const { agent: start, untilUp, path, write } = await open({ 'app.cjs': web("'one'") })
     const agent = await start(['node', path('app.cjs')])
@@ -74,7 +72,7 @@ test('restart - excludes a second one, ends with its signal, and fails if the ag
   expect(both.filter(({ pid }) => isRunning(pid))).toEqual([])
 })
 
-test('restart - stops at a node that fails its check', { tags: ['thorough'] }, async () => {
+test('restart - stops at a node that fails its check', async () => {
   const { conclave, cluster, untilUp, write } = await open()
   conclave([
     'up',
@@ -166,7 +164,7 @@ test('dashboard - shows, kills and drains copies', { tags: ['browser'] }, async 
 
 test(
   'restart - deploys a program in Python, and refuses a version that fails its check',
-  { tags: ['thorough', 'curator-and-kazoo'] },
+  { tags: ['curator-and-kazoo'] },
   async () => {
     const app = (status: number): string => `import os, http.server, socketserver
 class Handler(http.server.BaseHTTPRequestHandler):

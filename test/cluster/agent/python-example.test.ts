@@ -1,4 +1,3 @@
-// @module-tag slow
 // @module-tag linux
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'

@@ -63,21 +63,17 @@ afterAll(async () => {
   await folder.remove()
 })
 
-test(
-  'calls - many at once get their own answers, although a job keeps all slots busy',
-  { tags: ['slow'] },
-  async () => {
-    const end = join(folder.path, 'end-of-job')
-    const job = await cluster.submit('waitsForFile', [end, end, end, end])
-    const inputs = Array.from({ length: 200 }, (_, i) => i)
-    const answers = await Promise.all(inputs.map(input => cluster.call('double', input)))
-    expect(answers).toEqual(inputs.map(input => 2 * input))
-    writeFileSync(end, '')
-    for await (const _ of job.results());
-  },
-)
+test('calls - many at once get their own answers, although a job keeps all slots busy', async () => {
+  const end = join(folder.path, 'end-of-job')
+  const job = await cluster.submit('waitsForFile', [end, end, end, end])
+  const inputs = Array.from({ length: 200 }, (_, i) => i)
+  const answers = await Promise.all(inputs.map(input => cluster.call('double', input)))
+  expect(answers).toEqual(inputs.map(input => 2 * input))
+  writeFileSync(end, '')
+  for await (const _ of job.results());
+})
 
-test('calls - errors say what happened, and whether the task may have run', { tags: ['slow'] }, async () => {
+test('calls - errors say what happened, and whether the task may have run', async () => {
   const failure = await cluster.call('fails', 1).catch((error: unknown) => error)
   expect(failure).toBeInstanceOf(CallFailedError)
   expect(failure).toMatchObject({
@@ -120,22 +116,18 @@ test('calls - one goes on when the leader and then its worker are killed', async
   expect(await answer).toEqual({ pid: second, attempt: 2 })
 })
 
-test('calls - one that kills its node fails after the allowed attempts', { tags: ['slow'] }, async () => {
+test('calls - one that kills its node fails after the allowed attempts', async () => {
   await expect(cluster.call('killsProcess', 'kill', { attempts: 2, timeoutMs: NODES_MS })).rejects.toThrow(
     CallLostError,
   )
   expect(await cluster.call('killsProcess', 'live', { timeoutMs: NODES_MS })).toBe('live')
 })
 
-test(
-  'calls - without a node that has the task, the error names the tasks that there are',
-  { tags: ['slow'] },
-  async () => {
-    const error = await cluster.call('missing' as 'double', 1).catch((reason: unknown) => reason)
-    expect(error).toBeInstanceOf(NoTaskNodeError)
-    expect(error).toMatchObject({
-      outcome: 'not-applied',
-      message: expect.stringContaining('tasks#double') as string,
-    })
-  },
-)
+test('calls - without a node that has the task, the error names the tasks that there are', async () => {
+  const error = await cluster.call('missing' as 'double', 1).catch((reason: unknown) => reason)
+  expect(error).toBeInstanceOf(NoTaskNodeError)
+  expect(error).toMatchObject({
+    outcome: 'not-applied',
+    message: expect.stringContaining('tasks#double') as string,
+  })
+})

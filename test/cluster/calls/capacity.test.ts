@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { eventually } from '@conclave/testing'
 import { expect, test } from 'vitest'
 import { TaskCluster } from '../support/task-cluster.ts'

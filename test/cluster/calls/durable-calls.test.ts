@@ -15,7 +15,7 @@ afterAll(() => scene[Symbol.asyncDispose]())
 
 const calls = (cluster = scene.cluster) => cluster.queue('conclave.calls')
 
-test('durable calls - are tasks of a queue, also with large values', { tags: ['slow'] }, async () => {
+test('durable calls - are tasks of a queue, also with large values', async () => {
   expect(await scene.cluster.call('context', null, { durable })).toMatchObject({ queue: 'conclave.calls' })
   const large = 'x'.repeat(2_000_000)
   expect((await scene.cluster.call('echo', large, { durable })) === large).toBe(true)
@@ -59,7 +59,7 @@ test('durable calls - the task outlives its caller, and the queue lists its resu
   )
 })
 
-test('ended tasks - are listed page by page, also from the pages of a fold', { tags: ['slow'] }, async () => {
+test('ended tasks - are listed page by page, also from the pages of a fold', async () => {
   const queue = scene.cluster.queue('listed')
   const inputs = Array.from({ length: 30 }, (_, number) => `${number}`.padEnd(200_000))
   const ids: string[] = []
@@ -77,20 +77,16 @@ test('ended tasks - are listed page by page, also from the pages of a fold', { t
   expect((await queue.list({ state: 'cancelled' })).tasks).toHaveLength(1)
 })
 
-test(
-  'durable calls - without any node, a call is a job, which every release can run',
-  { tags: ['slow'] },
-  async () => {
-    await using empty = await TaskCluster.start()
-    const call = empty.cluster.call('context', null, { durable })
-    await eventually(async () => (await empty.cluster.status()).jobs.length === 1)
-    await empty.join(NODE)
-    expect(await call).not.toHaveProperty('queue')
-    expect((await empty.cluster.status()).jobs).toEqual([])
-  },
-)
+test('durable calls - without any node, a call is a job, which every release can run', async () => {
+  await using empty = await TaskCluster.start()
+  const call = empty.cluster.call('context', null, { durable })
+  await eventually(async () => (await empty.cluster.status()).jobs.length === 1)
+  await empty.join(NODE)
+  expect(await call).not.toHaveProperty('queue')
+  expect((await empty.cluster.status()).jobs).toEqual([])
+})
 
-test('durable calls - an abort cancels the task even while no node runs', { tags: ['slow'] }, async () => {
+test('durable calls - an abort cancels the task even while no node runs', async () => {
   await using own = await TaskCluster.start(NODE)
   await eventually(() => own.nodes[0]!.role === 'leader')
   await calls(own.cluster).pause()

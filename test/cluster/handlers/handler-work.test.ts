@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -91,7 +89,7 @@ test('handlers - a task module comes before its namesake, also while its node re
   expect(await waiting).toEqual(new Set([2]))
 })
 
-test('handlers - the command line and HTTP reach them under any name', { tags: ['thorough'] }, async () => {
+test('handlers - the command line and HTTP reach them under any name', async () => {
   const { connect, options } = await PLACES['servers, without a port']()
   await using cluster = await connectCluster({ connect })
   const name = 'user/created #17'

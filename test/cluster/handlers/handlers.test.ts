@@ -51,7 +51,7 @@ describe('handlers', () => {
     await scene[Symbol.asyncDispose]()
   })
 
-  test('see their own task as running, and the tasks behind it as waiting', { tags: ['slow'] }, async () => {
+  test('see their own task as running, and the tasks behind it as waiting', async () => {
     const queue = cluster.queue('held')
     await work(
       'held',
@@ -236,7 +236,6 @@ describe('handlers', () => {
 
   test.each([true, false])(
     'logs, large values and reports reach other processes with lead: %s',
-    { tags: ['slow'] },
     async lead => {
       await work('keeps a leader', () => {})
       await using other = await connectCluster({ connect: scene.connect })
@@ -281,20 +280,16 @@ describe('handlers', () => {
     await cluster.schedules.remove('tick')
   })
 
-  test(
-    'a worker that cannot lead says that no leader exists, and works once there is one',
-    { tags: ['slow'] },
-    async () => {
-      await using own = await connectCluster({ connect: scene.connect, cluster: 'leaderless' })
-      const worker = await own.queue('q').work(() => 'ran', { lead: false, valuesFolder: scene.path('') })
-      const { message } = await new Promise<{ message: string }>(resolve => worker.on('warning', resolve))
-      const task = await own.queue('q').add('any')
-      expect(message).toMatch("the cluster 'leaderless' has no leader")
-      await using _ = await scene.join({ cluster: 'leaderless', tasks: [] })
-      expect(await task.result()).toBe('ran')
-      await own.close()
-    },
-  )
+  test('a worker that cannot lead says that no leader exists, and works once there is one', async () => {
+    await using own = await connectCluster({ connect: scene.connect, cluster: 'leaderless' })
+    const worker = await own.queue('q').work(() => 'ran', { lead: false, valuesFolder: scene.path('') })
+    const { message } = await new Promise<{ message: string }>(resolve => worker.on('warning', resolve))
+    const task = await own.queue('q').add('any')
+    expect(message).toMatch("the cluster 'leaderless' has no leader")
+    await using _ = await scene.join({ cluster: 'leaderless', tasks: [] })
+    expect(await task.result()).toBe('ran')
+    await own.close()
+  })
 
   test.each([
     [{}, {}, 'work takes a function, or an object whose own properties are functions'],

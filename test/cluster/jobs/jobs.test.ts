@@ -425,7 +425,7 @@ describeEachEngine('cluster', engine => {
       expect((await cluster.status()).workers.length).toBe(2)
     })
 
-    it('the id of a live node - is refused, whatever the role of that node', { tags: ['slow'] }, async () => {
+    it('the id of a live node - is refused, whatever the role of that node', async () => {
       for (const { id } of nodes) {
         const joining = joinCluster({
           connect: engine.server.connectString,

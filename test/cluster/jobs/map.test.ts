@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import type { QueuedTask } from '@conclave/cluster'
 import { eventually } from '@conclave/testing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
@@ -33,7 +31,7 @@ describe('map on one slot', () => {
 
   test(
     'the inputs are read once, and the job stays until its task has ended',
-    { tags: ['smoke'] },
+    { tags: ['quick'] },
     async () => {
       const task = await add('sum', { count: 5_000, log: scene.path('once'), waits: true })
       const jobId = await jobOf(task, 2)

@@ -72,33 +72,29 @@ describeEachEngine('deaths', engine => {
     }
   })
 
-  it(
-    'nodes that are alone on their hosts are killed - the job goes on, and their sessions stay',
-    { tags: ['slow'] },
-    async () => {
-      const connect = engine.server.connectString
-      await using folder = temporaryFolder()
-      const args = ['--import', OWN_HOST_NAME, program, connect, 'alone', options]
-      const nodes = Array.from({ length: NODES }, () => new TestProcess(process.execPath, args))
-      const cluster = await connectCluster<Tasks>({ connect, cluster: 'alone' })
-      try {
-        await eventually(async () => (await membersOf(cluster)) === NODES, {
-          what: 'all nodes',
-          timeoutMs: START_MS,
-        })
-        const file = `${folder.path}/go`
-        const job = await cluster.submit('waitsForFile', new Array<string>(TASKS).fill(file))
-        await everyWorkerIsBusy(cluster)
-        const { leader, workers } = await cluster.status()
-        const doomed = nodes.filter(({ pid }) => pid === leader!.pid || pid === workers[0]!.pid)
-        await Promise.all(doomed.map(node => node.kill()))
-        writeFileSync(file, '')
-        for await (const { value } of job.results()) expect(value).toBe(file)
-        expect(await cluster.status()).toMatchObject({ leader, workers: { length: NODES - 1 } })
-      } finally {
-        await cluster.close()
-        await Promise.all(nodes.map(node => node.terminate()))
-      }
-    },
-  )
+  it('nodes that are alone on their hosts are killed - the job goes on, and their sessions stay', async () => {
+    const connect = engine.server.connectString
+    await using folder = temporaryFolder()
+    const args = ['--import', OWN_HOST_NAME, program, connect, 'alone', options]
+    const nodes = Array.from({ length: NODES }, () => new TestProcess(process.execPath, args))
+    const cluster = await connectCluster<Tasks>({ connect, cluster: 'alone' })
+    try {
+      await eventually(async () => (await membersOf(cluster)) === NODES, {
+        what: 'all nodes',
+        timeoutMs: START_MS,
+      })
+      const file = `${folder.path}/go`
+      const job = await cluster.submit('waitsForFile', new Array<string>(TASKS).fill(file))
+      await everyWorkerIsBusy(cluster)
+      const { leader, workers } = await cluster.status()
+      const doomed = nodes.filter(({ pid }) => pid === leader!.pid || pid === workers[0]!.pid)
+      await Promise.all(doomed.map(node => node.kill()))
+      writeFileSync(file, '')
+      for await (const { value } of job.results()) expect(value).toBe(file)
+      expect(await cluster.status()).toMatchObject({ leader, workers: { length: NODES - 1 } })
+    } finally {
+      await cluster.close()
+      await Promise.all(nodes.map(node => node.terminate()))
+    }
+  })
 })

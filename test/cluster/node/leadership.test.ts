@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 
 import { Permission, READ_ACL } from '@conclave/client'
 import { cron } from 'conclave'

@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { existsSync, writeFileSync } from 'node:fs'
 import { join as joinPath } from 'node:path'
 import { connectCluster, joinCluster } from '@conclave/cluster'

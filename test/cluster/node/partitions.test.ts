@@ -43,7 +43,7 @@ class Owners {
   }
 }
 
-test('partitions - each runs on one node, and moves when nodes come and go', { tags: ['slow'] }, async () => {
+test('partitions - each runs on one node, and moves when nodes come and go', async () => {
   const owners = new Owners()
   const first = await owners.join('a')
   await eventually(() => owners.countOf('a') === COUNT, { what: 'all partitions on the first node' })

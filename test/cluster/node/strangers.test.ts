@@ -154,7 +154,7 @@ describeEachEngine('an open cluster', engine => {
     return values
   }
 
-  it('corrupt znodes in every folder - stop no leader', { tags: ['slow'] }, async () => {
+  it('corrupt znodes in every folder - stop no leader', async () => {
     const { zk } = cluster
     // No node knows the task, so the job stays open and occupies no worker.
     const corrupted = await cluster.submit('unknown' as 'double', [1])
@@ -173,7 +173,7 @@ describeEachEngine('an open cluster', engine => {
 })
 
 describeEachEngine('idle connections', engine => {
-  it('to every port of a cluster - do not block the next leader', { tags: ['slow'] }, async () => {
+  it('to every port of a cluster - do not block the next leader', async () => {
     const connect = engine.server.connectString
     const options = JSON.stringify({ sessionTimeoutMs: 2_000 })
     // No agent replaces them: a new process would have a port without idle connections.

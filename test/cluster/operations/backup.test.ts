@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { createHash, randomBytes } from 'node:crypto'
 import { chmodSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { gzipSync } from 'node:zlib'
@@ -77,7 +75,7 @@ describe('backup and restore', () => {
 
   test(
     'adds that no leader has taken keep their order and their times, and `paused` holds them back',
-    { tags: ['smoke'] },
+    { tags: ['quick'] },
     async () => {
       await using scene = await TaskCluster.start()
       const trace = scene.path('trace')

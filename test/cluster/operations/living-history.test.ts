@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { LivingCluster, type LivingNode } from '../support/living-cluster.ts'

@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { connectCluster } from '@conclave/cluster'
 import { eventually } from '@conclave/testing'
 import { expect, test } from 'vitest'

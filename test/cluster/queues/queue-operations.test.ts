@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { eventually } from '@conclave/testing'
 import { expect, test } from 'vitest'
 import { all, TaskCluster } from '../support/task-cluster.ts'

@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { eventually } from '@conclave/testing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { MODES, TaskCluster } from '../support/task-cluster.ts'

@@ -250,54 +250,46 @@ describe('queues on two nodes', () => {
   })
 })
 
-test(
-  'queues - adding works while no node runs, and one node then runs everything in order',
-  { tags: ['slow'] },
-  async () => {
-    await using scene = await TaskCluster.start()
-    const queue = scene.cluster.queue('early')
-    await queue.configure({ retentionMs: DAY_MS })
-    const tasks = []
-    for (const name of ['a', 'b', 'c', 'a'])
-      tasks.push(
-        await queue.add('traced', { trace: scene.path('trace'), name }, { orderKey: 'k', dedupKey: name }),
-      )
-    await expect(queue.stats({ timeoutMs: 20 })).rejects.toMatchObject({ code: 'NO_QUEUE_LEADER' })
-    await scene.join(NODE)
-    expect(await Promise.all(tasks.map(task => task.result()))).toEqual(['a', 'b', 'c', 'a'])
-    expect(scene.lines('trace')).toEqual(['a', 'b', 'c'].flatMap(name => [`start ${name}`, `end ${name}`]))
-    expect(await queue.stats()).toMatchObject({ added: 3, settings: { retentionMs: DAY_MS } })
-  },
-)
-
-test(
-  'queues - the next leader has the tasks, the outcomes and the totals, also from folded pages',
-  { tags: ['thorough', 'slow'] },
-  async () => {
-    await using scene = await TaskCluster.start(NODE, NODE, NODE)
-    const queue = scene.cluster.queue('kept')
-    const text = (n: number) => `${n}`.padEnd(2_000, 'ü')
-    const delayed = await queue.add('echo', 'tomorrow', { delayMs: DAY_MS, orderKey: 'k' })
-    const behind = await queue.add('echo', 'behind', { orderKey: 'k' })
-    const tasks = await queue.addMany(
-      Array.from({ length: 1_500 }, (_, n) => ({ task: 'echo', input: text(n) })),
+test('queues - adding works while no node runs, and one node then runs everything in order', async () => {
+  await using scene = await TaskCluster.start()
+  const queue = scene.cluster.queue('early')
+  await queue.configure({ retentionMs: DAY_MS })
+  const tasks = []
+  for (const name of ['a', 'b', 'c', 'a'])
+    tasks.push(
+      await queue.add('traced', { trace: scene.path('trace'), name }, { orderKey: 'k', dedupKey: name }),
     )
-    await Promise.all(tasks.map(task => task.result()))
-    const running = await queue.add('traced', {
-      trace: scene.path('trace'),
-      name: 'adopted',
-      gate: scene.path('gate'),
-    })
-    await eventually(() => expect(scene.lines('trace')).toEqual(['start adopted']))
-    expect((await scene.cluster.zk.getChildren('/conclave/default/queues/pages')).children).not.toEqual([])
+  await expect(queue.stats({ timeoutMs: 20 })).rejects.toMatchObject({ code: 'NO_QUEUE_LEADER' })
+  await scene.join(NODE)
+  expect(await Promise.all(tasks.map(task => task.result()))).toEqual(['a', 'b', 'c', 'a'])
+  expect(scene.lines('trace')).toEqual(['a', 'b', 'c'].flatMap(name => [`start ${name}`, `end ${name}`]))
+  expect(await queue.stats()).toMatchObject({ added: 3, settings: { retentionMs: DAY_MS } })
+})
 
-    await scene.nodes.find(({ role }) => role === 'leader')!.close()
-    scene.write('gate')
-    expect(await running.result()).toBe('adopted')
-    expect(scene.lines('trace')).toEqual(['start adopted', 'end adopted'])
-    expect(await Promise.all(tasks.map(task => task.result()))).toEqual(tasks.map((_, n) => text(n)))
-    expect(await queue.stats()).toMatchObject({ delayed: 1, waiting: 1, succeeded: 1_501, added: 1_503 })
-    await delayed.cancel()
-    expect(await behind.result()).toBe('behind')
-  },
-)
+test('queues - the next leader has the tasks, the outcomes and the totals, also from folded pages', async () => {
+  await using scene = await TaskCluster.start(NODE, NODE, NODE)
+  const queue = scene.cluster.queue('kept')
+  const text = (n: number) => `${n}`.padEnd(2_000, 'ü')
+  const delayed = await queue.add('echo', 'tomorrow', { delayMs: DAY_MS, orderKey: 'k' })
+  const behind = await queue.add('echo', 'behind', { orderKey: 'k' })
+  const tasks = await queue.addMany(
+    Array.from({ length: 1_500 }, (_, n) => ({ task: 'echo', input: text(n) })),
+  )
+  await Promise.all(tasks.map(task => task.result()))
+  const running = await queue.add('traced', {
+    trace: scene.path('trace'),
+    name: 'adopted',
+    gate: scene.path('gate'),
+  })
+  await eventually(() => expect(scene.lines('trace')).toEqual(['start adopted']))
+  expect((await scene.cluster.zk.getChildren('/conclave/default/queues/pages')).children).not.toEqual([])
+
+  await scene.nodes.find(({ role }) => role === 'leader')!.close()
+  scene.write('gate')
+  expect(await running.result()).toBe('adopted')
+  expect(scene.lines('trace')).toEqual(['start adopted', 'end adopted'])
+  expect(await Promise.all(tasks.map(task => task.result()))).toEqual(tasks.map((_, n) => text(n)))
+  expect(await queue.stats()).toMatchObject({ delayed: 1, waiting: 1, succeeded: 1_501, added: 1_503 })
+  await delayed.cancel()
+  expect(await behind.result()).toBe('behind')
+})

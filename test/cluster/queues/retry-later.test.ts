@@ -62,7 +62,7 @@ describe('retry later', () => {
   })
 })
 
-test('retry later - a key and a queue stay held across a takeover', { tags: ['slow'] }, async () => {
+test('retry later - a key and a queue stay held across a takeover', async () => {
   await using local = await testCluster()
   const [key, queue] = [await limited(local, 'key', 'key'), await limited(local, 'queue', 'queue')]
   await local.nodes[0]!.close()
@@ -72,31 +72,27 @@ test('retry later - a key and a queue stay held across a takeover', { tags: ['sl
   expect([key.runs.length, queue.runs.length]).toEqual([6, 6])
 })
 
-test(
-  'retry later - a thread begins no further task of its chunk, and a job counts the error as a failure',
-  { tags: ['slow'] },
-  async () => {
-    await using scene = await TaskCluster.start()
-    const tasks = scene.write(
-      'limited.mjs',
-      `import { RetryLaterError } from '${new URL('../../../packages/cluster/dist/bundle.js', import.meta.url).href}'
+test('retry later - a thread begins no further task of its chunk, and a job counts the error as a failure', async () => {
+  await using scene = await TaskCluster.start()
+  const tasks = scene.write(
+    'limited.mjs',
+    `import { RetryLaterError } from '${new URL('../../../packages/cluster/dist/bundle.js', import.meta.url).href}'
      let runs = 0
      export const count = () => runs
      export function call(isLimited) {
        runs++
        if (isLimited) throw new RetryLaterError({ delayMs: ${HOUR}, scope: 'queue' })
      }`,
-    )
-    await scene.join({ tasks, workWhileLeading: true })
-    const queue = scene.cluster.queue('api')
-    const added = await queue.addMany(
-      Array.from({ length: 300 }, (_, i) => ({ task: 'call', input: i === 200 })),
-    )
-    await added[199]!.result()
-    expect(await (await scene.cluster.queue('other').add('count')).result()).toBe(201)
-    expect(await scene.run('call', [true])).toMatchObject([{ error: { name: 'RetryLaterError' } }])
-  },
-)
+  )
+  await scene.join({ tasks, workWhileLeading: true })
+  const queue = scene.cluster.queue('api')
+  const added = await queue.addMany(
+    Array.from({ length: 300 }, (_, i) => ({ task: 'call', input: i === 200 })),
+  )
+  await added[199]!.result()
+  expect(await (await scene.cluster.queue('other').add('count')).result()).toBe(201)
+  expect(await scene.run('call', [true])).toMatchObject([{ error: { name: 'RetryLaterError' } }])
+})
 
 test.each([
   [{ delayMs: -Infinity }, 'delayMs is -Infinity; it must be a number of milliseconds from 0 to a year'],

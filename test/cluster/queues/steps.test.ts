@@ -24,21 +24,17 @@ describe.each(MODES)('steps on one slot, with $mode', ({ threads }) => {
   const add = (task: string, input?: unknown, options = {}) =>
     scene.cluster.queue('flows').add(task, input, options)
 
-  test(
-    'a flow runs each step and each child once, and holds no slot while it waits',
-    { tags: ['slow'] },
-    async () => {
-      const task = await add('publish', { trace: scene.path('publish'), photos: ['a', 'b'] })
-      await parked(task, 'approved')
-      expect(await (await add('echo', 1)).result()).toBe(1)
-      await task.send('approved', 'Ada')
-      const images = ['small a', 'small b']
-      expect(await task.result()).toEqual({ id: 'create', images, approver: 'Ada', line: 'announce' })
-      expect(scene.lines('publish')).toEqual(['create', ...images, 'announce'])
-    },
-  )
+  test('a flow runs each step and each child once, and holds no slot while it waits', async () => {
+    const task = await add('publish', { trace: scene.path('publish'), photos: ['a', 'b'] })
+    await parked(task, 'approved')
+    expect(await (await add('echo', 1)).result()).toBe(1)
+    await task.send('approved', 'Ada')
+    const images = ['small a', 'small b']
+    expect(await task.result()).toEqual({ id: 'create', images, approver: 'Ada', line: 'announce' })
+    expect(scene.lines('publish')).toEqual(['create', ...images, 'announce'])
+  })
 
-  test('a task that ends its thread goes on behind its recorded steps', { tags: ['slow'] }, async () => {
+  test('a task that ends its thread goes on behind its recorded steps', async () => {
     expect(await (await add('exitsOnce', { trace: scene.path('exits') })).result()).toBe('last')
     expect(scene.lines('exits')).toEqual(['first', 'exit', 'last'])
   })
@@ -216,7 +212,7 @@ describe('steps', () => {
   test.each([
     { count: 1_000, size: 1 },
     { count: 20, size: 200_000 },
-  ])('a task has $count children with inputs of $size characters', { tags: ['slow'] }, async input => {
+  ])('a task has $count children with inputs of $size characters', async input => {
     expect(await (await add('fansOut', input)).result()).toEqual(Array(input.count).fill(input.size))
   })
 
@@ -266,25 +262,21 @@ describe('steps', () => {
   })
 })
 
-test(
-  'steps - a new leader goes on with parked tasks, and with a step in flight',
-  { tags: ['slow'] },
-  async () => {
-    await using scene = await TaskCluster.start({ tasks: [] }, { tasks, slots: 4, threads: 1 })
-    const queue = scene.cluster.queue('flows')
-    const waiting = await queue.add('publish', { trace: scene.path('waiting'), photos: ['a'] })
-    const running = await queue.add('gatedStep', { trace: scene.path('running'), gate: scene.path('gate') })
-    const racing = await queue.add('stepOrEvent', { gate: scene.path('race-gate') })
-    await eventually(() => expect(scene.lines('running')).toContain('gated'))
-    await parked(waiting, 'approved')
-    await eventually(async () => expect((await racing.info()).steps).toHaveLength(1))
-    await scene.nodes[0]!.close()
-    scene.write('gate')
-    await racing.send('go', 'event')
-    await waiting.send('approved')
-    expect(await Promise.all([running.result(), racing.result()])).toEqual(['last', 'event'])
-    await waiting.result()
-    expect(scene.lines('running')).toEqual(['first', 'gated', 'last'])
-    expect(scene.lines('waiting')).toEqual(['create', 'small a', 'announce'])
-  },
-)
+test('steps - a new leader goes on with parked tasks, and with a step in flight', async () => {
+  await using scene = await TaskCluster.start({ tasks: [] }, { tasks, slots: 4, threads: 1 })
+  const queue = scene.cluster.queue('flows')
+  const waiting = await queue.add('publish', { trace: scene.path('waiting'), photos: ['a'] })
+  const running = await queue.add('gatedStep', { trace: scene.path('running'), gate: scene.path('gate') })
+  const racing = await queue.add('stepOrEvent', { gate: scene.path('race-gate') })
+  await eventually(() => expect(scene.lines('running')).toContain('gated'))
+  await parked(waiting, 'approved')
+  await eventually(async () => expect((await racing.info()).steps).toHaveLength(1))
+  await scene.nodes[0]!.close()
+  scene.write('gate')
+  await racing.send('go', 'event')
+  await waiting.send('approved')
+  expect(await Promise.all([running.result(), racing.result()])).toEqual(['last', 'event'])
+  await waiting.result()
+  expect(scene.lines('running')).toEqual(['first', 'gated', 'last'])
+  expect(scene.lines('waiting')).toEqual(['create', 'small a', 'announce'])
+})

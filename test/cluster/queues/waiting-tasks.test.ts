@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import type { TaskOutcome } from '@conclave/cluster'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { MODES, TaskCluster } from '../support/task-cluster.ts'
@@ -13,15 +11,11 @@ describe.each(MODES)('tasks that wait on one slot, with $mode', ({ threads }) =>
   beforeAll(async () => void (scene = await TaskCluster.start({ tasks, slots: 1, threads })))
   afterAll(() => scene[Symbol.asyncDispose]())
 
-  test(
-    'more tasks than the node can lend slots to each await a job, nested twice',
-    { tags: ['thorough'] },
-    async () => {
-      const input = { connect: scene.connect, depth: 2, width: 2, options: { concurrency: 1 } }
-      const outcomes = await scene.run('tree', Array(20).fill(input), { priority: 1 })
-      expect(valuesOf(outcomes)).toEqual(Array(20).fill(4))
-    },
-  )
+  test('more tasks than the node can lend slots to each await a job, nested twice', async () => {
+    const input = { connect: scene.connect, depth: 2, width: 2, options: { concurrency: 1 } }
+    const outcomes = await scene.run('tree', Array(20).fill(input), { priority: 1 })
+    expect(valuesOf(outcomes)).toEqual(Array(20).fill(4))
+  })
 
   test('an awaited task overtakes the tasks of its own queue and name, which would wait too', async () => {
     const { connect } = scene

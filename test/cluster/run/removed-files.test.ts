@@ -1,4 +1,3 @@
-// @module-tag slow
 // A node replaces a thread after its files have gone. test/hub/keep-trying.test.ts also removes Conclave itself.
 
 import { mkdirSync, rmSync, symlinkSync } from 'node:fs'
@@ -82,26 +81,22 @@ const TASKS = `
   ${EXIT}`
 
 describe.concurrent('a new thread', () => {
-  test.for(['tasks.mjs', 'tasks.mts'])(
-    'of %s - loads packages whose release is gone',
-    { tags: ['thorough'] },
-    async module => {
-      await using scene = await TaskCluster.start()
-      deploy(scene, { ...PACKAGES, [module]: TASKS })
-      await using _node = await join(scene, module, ['preload.mjs'])
-      const [first] = await scene.run('report', [0])
-      expect(first).toMatchObject({
-        value: [
-          ...['imported', 1, ['json'], 2, 'hidden', 'MODULE_NOT_FOUND', 'nested', 'subpath'],
-          ['required', 'folder', ['json'], expect.stringMatching(/^(imported|required)$/)],
-          ...['imported', 'imported', ['imported', 'subpath']],
-        ],
-      })
-      expect(await reportWithout(scene, 'release')).toMatchObject({
-        value: (first as { value: unknown }).value,
-      })
-    },
-  )
+  test.for(['tasks.mjs', 'tasks.mts'])('of %s - loads packages whose release is gone', async module => {
+    await using scene = await TaskCluster.start()
+    deploy(scene, { ...PACKAGES, [module]: TASKS })
+    await using _node = await join(scene, module, ['preload.mjs'])
+    const [first] = await scene.run('report', [0])
+    expect(first).toMatchObject({
+      value: [
+        ...['imported', 1, ['json'], 2, 'hidden', 'MODULE_NOT_FOUND', 'nested', 'subpath'],
+        ['required', 'folder', ['json'], expect.stringMatching(/^(imported|required)$/)],
+        ...['imported', 'imported', ['imported', 'subpath']],
+      ],
+    })
+    expect(await reportWithout(scene, 'release')).toMatchObject({
+      value: (first as { value: unknown }).value,
+    })
+  })
 
   test('loads a package whose link is gone', async () => {
     await using scene = await TaskCluster.start()
@@ -136,18 +131,14 @@ describe.concurrent('a new thread', () => {
   test.for([
     [0, { value: 'kept' }],
     [1, { error: { message: expect.stringContaining('index.mjs is gone, and it was beyond the 64 MiB') } }],
-  ] as const)(
-    'with code that exceeds the limit by $0 bytes',
-    { tags: ['thorough'] },
-    async ([excess, outcome]) => {
-      await using scene = await TaskCluster.start()
-      const tasks = `import './node_modules/large/index.mjs'; export const report = () => 'kept'; ${EXIT}`
-      const large = ' '.repeat(MAX_RECORD_BYTES - tasks.length + excess)
-      deploy(scene, { 'tasks.mjs': tasks, 'node_modules/large/index.mjs': large })
-      await using _node = await join(scene, 'tasks.mjs')
-      expect(await reportWithout(scene, 'release')).toMatchObject(outcome)
-    },
-  )
+  ] as const)('with code that exceeds the limit by $0 bytes', async ([excess, outcome]) => {
+    await using scene = await TaskCluster.start()
+    const tasks = `import './node_modules/large/index.mjs'; export const report = () => 'kept'; ${EXIT}`
+    const large = ' '.repeat(MAX_RECORD_BYTES - tasks.length + excess)
+    deploy(scene, { 'tasks.mjs': tasks, 'node_modules/large/index.mjs': large })
+    await using _node = await join(scene, 'tasks.mjs')
+    expect(await reportWithout(scene, 'release')).toMatchObject(outcome)
+  })
 
   test.for([
     [
@@ -186,7 +177,6 @@ describe.concurrent('a new thread', () => {
     ],
   ] as const)(
     'of $0 in a package without a type - loads what the first has loaded',
-    { tags: ['thorough'] },
     async ([module, files]) => {
       await using scene = await TaskCluster.start()
       deploy(scene, { 'package.json': {}, ...files })

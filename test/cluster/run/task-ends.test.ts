@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { describe, expect, test } from 'vitest'
 import { LivingCluster } from '../support/living-cluster.ts'
 

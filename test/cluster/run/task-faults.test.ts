@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync, openSync } from 'node:fs'
@@ -14,7 +12,7 @@ const TIMED_OUT = { status: 'failed', error: { name: 'TaskTimeoutError' } }
 describe.concurrent.each(MODES)('faulty tasks on one node, with $mode', ({ threads }) => {
   test(
     "a library's promise is awaited, and a failure keeps its causes, codes and fields",
-    { tags: ['smoke'] },
+    { tags: ['quick'] },
     async () => {
       await using scene = await TaskCluster.start({ threads })
       const closed = createServer().listen(0, '127.0.0.1')
@@ -38,23 +36,19 @@ describe.concurrent.each(MODES)('faulty tasks on one node, with $mode', ({ threa
     },
   )
 
-  test(
-    'a timeout ends the attempt and all its programs, and frees the slot',
-    { tags: ['thorough'] },
-    async () => {
-      const tasks = ['convert', 'convertInShell', 'render', 'renderInBackground']
-      await using scene = await TaskCluster.start({ threads })
-      for (const task of tasks) {
-        expect(await scene.run(task, [scene.path(task)], { timeoutMs: 1_000 })).toMatchObject([TIMED_OUT])
-        const pids = scene.lines(task).map(Number)
-        expect(pids).toHaveLength(1)
-        await eventually(() => !isStillRunning({ pid: pids[0]! }), {
-          what: `the end of the program of ${task}`,
-        })
-      }
-      expect(await scene.run('echo', [1])).toMatchObject([{ value: 1 }])
-    },
-  )
+  test('a timeout ends the attempt and all its programs, and frees the slot', async () => {
+    const tasks = ['convert', 'convertInShell', 'render', 'renderInBackground']
+    await using scene = await TaskCluster.start({ threads })
+    for (const task of tasks) {
+      expect(await scene.run(task, [scene.path(task)], { timeoutMs: 1_000 })).toMatchObject([TIMED_OUT])
+      const pids = scene.lines(task).map(Number)
+      expect(pids).toHaveLength(1)
+      await eventually(() => !isStillRunning({ pid: pids[0]! }), {
+        what: `the end of the program of ${task}`,
+      })
+    }
+    expect(await scene.run('echo', [1])).toMatchObject([{ value: 1 }])
+  })
 
   test('a timeout frees the slot of a task that waits in the kernel', async () => {
     await using scene = await TaskCluster.start({ threads })
@@ -93,18 +87,14 @@ describe.concurrent.each(MODES)('faulty tasks on one node, with $mode', ({ threa
     ['reject', 'an unhandled rejection after the end of its task'],
     ['throw', 'an uncaught error after the end of its task'],
     ['exit', undefined],
-  ] as const)(
-    'late %s of a finished task - fails no other task',
-    { tags: ['thorough'] },
-    async ([how, message]) => {
-      await using scene = await TaskCluster.start({ threads })
-      const files = { begun: scene.path('begun'), over: scene.path('over') }
-      expect(await scene.run('careless', [{ how, ...files }])).toMatchObject([{ status: 'succeeded' }])
-      expect(await scene.run('careful', [files])).toMatchObject([{ value: 'done' }])
-      if (message !== undefined)
-        expect(scene.logs).toContainEqual(expect.objectContaining({ message, task: 'careless' }))
-    },
-  )
+  ] as const)('late %s of a finished task - fails no other task', async ([how, message]) => {
+    await using scene = await TaskCluster.start({ threads })
+    const files = { begun: scene.path('begun'), over: scene.path('over') }
+    expect(await scene.run('careless', [{ how, ...files }])).toMatchObject([{ status: 'succeeded' }])
+    expect(await scene.run('careful', [files])).toMatchObject([{ value: 'done' }])
+    if (message !== undefined)
+      expect(scene.logs).toContainEqual(expect.objectContaining({ message, task: 'careless' }))
+  })
 
   test('retry - runs the failed tasks again with higher tokens, and later jobs follow', async () => {
     await using scene = await TaskCluster.start({ threads })

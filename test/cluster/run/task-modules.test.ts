@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { rmSync } from 'node:fs'
@@ -45,7 +43,7 @@ function startNode(scene: TaskCluster, options: string, flags: string[] = []) {
 describe.concurrent('resources', () => {
   test.for(MODES)(
     'with $mode - open once before the first task, never on an idle leader, and close in reverse',
-    { tags: ['smoke'] },
+    { tags: ['quick'] },
     async ({ threads }) => {
       await using scene = await TaskCluster.start()
       const tasks = withResources(scene)
@@ -73,46 +71,38 @@ describe.concurrent('resources', () => {
     expect(await scene.run('query', [1])).toMatchObject([{ value: 'cache of pool' }])
   })
 
-  test(
-    "on SIGTERM - the program's own shutdown can still run tasks, and the resources close after it",
-    { tags: ['thorough'] },
-    async () => {
-      await using scene = await TaskCluster.start()
-      const closeOnSignal = `async () => appendFileSync('${scene.path('trace')}', await node.cluster.call('query') + '\\n')`
-      using child = startNode(
-        scene,
-        `tasks: new URL('${withResources(scene).href}'), closeOnSignal: ${closeOnSignal}`,
-      )
-      await scene.run('query', [1])
-      child.kill('SIGTERM')
-      expect(await once(child, 'exit')).toEqual([0, null])
-      expect(scene.lines('trace')).toEqual([
-        'open pool',
-        'open cache',
-        'cache of pool',
-        'close cache',
-        'close pool',
-      ])
-    },
-  )
+  test("on SIGTERM - the program's own shutdown can still run tasks, and the resources close after it", async () => {
+    await using scene = await TaskCluster.start()
+    const closeOnSignal = `async () => appendFileSync('${scene.path('trace')}', await node.cluster.call('query') + '\\n')`
+    using child = startNode(
+      scene,
+      `tasks: new URL('${withResources(scene).href}'), closeOnSignal: ${closeOnSignal}`,
+    )
+    await scene.run('query', [1])
+    child.kill('SIGTERM')
+    expect(await once(child, 'exit')).toEqual([0, null])
+    expect(scene.lines('trace')).toEqual([
+      'open pool',
+      'open cache',
+      'cache of pool',
+      'close cache',
+      'close pool',
+    ])
+  })
 })
 
-test.concurrent(
-  'maxTaskHeapMb - applies although the process has --max-old-space-size',
-  { tags: ['thorough'] },
-  async () => {
-    await using scene = await TaskCluster.start()
-    const tasks = scene.write(
-      'heap.mjs',
-      `export const limit = async () => (await import('node:v8')).getHeapStatistics().heap_size_limit / 2 ** 20`,
-    )
-    using _child = startNode(scene, `tasks: new URL('${tasks.href}'), maxTaskHeapMb: 64`, [
-      '--max-old-space-size=3000',
-    ])
-    const [outcome] = await scene.run('limit', [0])
-    expect(outcome).toMatchObject({ value: expect.toSatisfy((megabytes: number) => megabytes < 500) })
-  },
-)
+test.concurrent('maxTaskHeapMb - applies although the process has --max-old-space-size', async () => {
+  await using scene = await TaskCluster.start()
+  const tasks = scene.write(
+    'heap.mjs',
+    `export const limit = async () => (await import('node:v8')).getHeapStatistics().heap_size_limit / 2 ** 20`,
+  )
+  using _child = startNode(scene, `tasks: new URL('${tasks.href}'), maxTaskHeapMb: 64`, [
+    '--max-old-space-size=3000',
+  ])
+  const [outcome] = await scene.run('limit', [0])
+  expect(outcome).toMatchObject({ value: expect.toSatisfy((megabytes: number) => megabytes < 500) })
+})
 
 describe.concurrent('task modules', () => {
   test.for([
@@ -169,19 +159,15 @@ describe.concurrent('task modules', () => {
     expect(line!['reason']).toMatch(/single\.mjs cannot be loaded: EEXIST/)
   })
 
-  test(
-    'a module that no thread can load any more - fails the tasks with that cause',
-    { tags: ['thorough'] },
-    async () => {
-      await using scene = await TaskCluster.start()
-      const code = `(await import('node:fs')).mkdirSync(new URL('lock', import.meta.url)); export const exit = () => process.exit(1)`
-      await scene.join({ tasks: scene.write('single.mjs', code) })
-      expect(await scene.run('exit', [0, 0])).toMatchObject([
-        { error: { name: 'TaskCrashedError' } },
-        { error: { name: 'TaskModuleError', message: expect.stringContaining('EEXIST') } },
-      ])
-    },
-  )
+  test('a module that no thread can load any more - fails the tasks with that cause', async () => {
+    await using scene = await TaskCluster.start()
+    const code = `(await import('node:fs')).mkdirSync(new URL('lock', import.meta.url)); export const exit = () => process.exit(1)`
+    await scene.join({ tasks: scene.write('single.mjs', code) })
+    expect(await scene.run('exit', [0, 0])).toMatchObject([
+      { error: { name: 'TaskCrashedError' } },
+      { error: { name: 'TaskModuleError', message: expect.stringContaining('EEXIST') } },
+    ])
+  })
 
   const ESM = (version: number, from: string) => `import { helper } from '${from}'
     export const version = () => [${version}, helper]; export const exit = () => process.exit(1)`
@@ -202,7 +188,6 @@ describe.concurrent('task modules', () => {
     ],
   ] as const)(
     '%s files that change - a new thread still runs the version of its node, case %#',
-    { tags: ['thorough'] },
     async ([ending, filesOf, type = 'module']) => {
       await using scene = await TaskCluster.start()
       scene.write('package.json', JSON.stringify({ type }))

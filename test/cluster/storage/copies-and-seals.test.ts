@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { readdirSync, rmSync } from 'node:fs'
 import { exportTree, importTree, type ZooKeeper } from '@conclave/client'
 import { connectCluster, findDamage, repairCluster } from '@conclave/cluster'

@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs'
 import { readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'

@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { readdirSync } from 'node:fs'
 import { connectCluster, type QueuedTask, type ValueStore } from '@conclave/cluster'
 import { eventually } from '@conclave/testing'
@@ -90,55 +88,45 @@ test('large values in queues - a later add does not overtake a large input', asy
   expect(scene.lines('trace')).toEqual(['start large', 'end large', 'start small', 'end small'])
 })
 
-test(
-  'large values in flows - outlive their host and their children, and go with their flow',
-  { tags: ['thorough'] },
-  async () => {
-    await using scene = await TaskCluster.start()
-    const [a, b] = ['127.0.0.1', '127.0.0.2']
-    const [first] = [await joinOn(scene, a), await joinOn(scene, b)]
-    const queue = scene.cluster.queue('q')
-    await queue.configure({ retentionMs: 1_000 })
-    const flow = await queue.add('passesLarge', 600_000)
-    await Promise.all([flow.send('e', LARGE), flow.send('e', 'small')])
-    await eventually(async () => (await flow.info()).steps.length === 6)
-    const { steps } = await flow.info()
-    expect(steps.map(({ value, valueBytes }) => value ?? valueBytes)).toEqual([
-      600_002,
-      600_003,
-      expect.any(Number),
-      1_200_002,
-      'small',
-      undefined,
-    ])
-    const expiryOf = (task: QueuedTask) =>
-      eventually(() =>
-        task.info().then(
-          () => false,
-          ({ code }) => code === 'TASK_NOT_FOUND',
-        ),
-      )
-    const unneeded = await queue.add('repeat', 300_000)
-    await Promise.all([
-      expiryOf(unneeded),
-      expiryOf(scene.cluster.task(steps[1]!.childId!)),
-      uploadsEnd(scene),
-    ])
-
-    await first.close()
-    await joinOn(scene, b)
-    // The event, the results of both children, the input of the second child, and the step.
-    await eventually(() =>
-      expect(filesOn(scene, b)).toEqual(['input', 'result', 'result', 'result', 'result']),
+test('large values in flows - outlive their host and their children, and go with their flow', async () => {
+  await using scene = await TaskCluster.start()
+  const [a, b] = ['127.0.0.1', '127.0.0.2']
+  const [first] = [await joinOn(scene, a), await joinOn(scene, b)]
+  const queue = scene.cluster.queue('q')
+  await queue.configure({ retentionMs: 1_000 })
+  const flow = await queue.add('passesLarge', 600_000)
+  await Promise.all([flow.send('e', LARGE), flow.send('e', 'small')])
+  await eventually(async () => (await flow.info()).steps.length === 6)
+  const { steps } = await flow.info()
+  expect(steps.map(({ value, valueBytes }) => value ?? valueBytes)).toEqual([
+    600_002,
+    600_003,
+    expect.any(Number),
+    1_200_002,
+    'small',
+    undefined,
+  ])
+  const expiryOf = (task: QueuedTask) =>
+    eventually(() =>
+      task.info().then(
+        () => false,
+        ({ code }) => code === 'TASK_NOT_FOUND',
+      ),
     )
-    const result = flow.result()
-    await flow.send('go')
-    expect(await result).toEqual(['600000 x', '600001 y', '600002 z', '400000 €', '5 l'])
-    await expiryOf(flow)
-    await joinOn(scene, b)
-    await eventually(() => filesOn(scene, b).length === 0)
-  },
-)
+  const unneeded = await queue.add('repeat', 300_000)
+  await Promise.all([expiryOf(unneeded), expiryOf(scene.cluster.task(steps[1]!.childId!)), uploadsEnd(scene)])
+
+  await first.close()
+  await joinOn(scene, b)
+  // The event, the results of both children, the input of the second child, and the step.
+  await eventually(() => expect(filesOn(scene, b)).toEqual(['input', 'result', 'result', 'result', 'result']))
+  const result = flow.result()
+  await flow.send('go')
+  expect(await result).toEqual(['600000 x', '600001 y', '600002 z', '400000 €', '5 l'])
+  await expiryOf(flow)
+  await joinOn(scene, b)
+  await eventually(() => filesOn(scene, b).length === 0)
+})
 
 test('large values in flows - many values that each fit do not fill the journal', async () => {
   await using scene = await TaskCluster.start(NODE)
@@ -146,29 +134,25 @@ test('large values in flows - many values that each fit do not fill the journal'
   expect(await flow.result()).toBe(60 * 50_000)
 })
 
-test(
-  'large values in queues - a store has them without any node, and loses those of tasks that never ran',
-  { tags: ['thorough'] },
-  async () => {
-    const stored = new Map<string, Uint8Array>()
-    const valueStore: ValueStore = {
-      put: (key, bytes) => Promise.resolve(void stored.set(key, bytes)),
-      get: key => Promise.resolve(stored.get(key)),
-      delete: key => Promise.resolve(void stored.delete(key)),
-    }
-    await using scene = await TaskCluster.start()
-    await using cluster = await connectCluster({ connect: scene.connect, valueStore })
-    const input = new Map([[1n, LARGE]])
-    const task = await cluster.queue('q').add('echo', input, { encoding: 'rich' })
-    await joinOn(scene, '127.0.0.1', { valueStore })
-    expect(((await task.result()) as typeof input).get(1n) === LARGE).toBe(true)
-    await (await cluster.queue('q').add('echo', LARGE, { delayMs: 86_400_000 })).cancel()
-    await uploadsEnd(scene)
-    await joinOn(scene, '127.0.0.1', { valueStore })
-    await eventually(() => stored.size === 1)
-    expect([...stored.keys()]).toEqual([expect.stringMatching(`^queues-result-${task.id}\\.\\w{64}$`)])
-  },
-)
+test('large values in queues - a store has them without any node, and loses those of tasks that never ran', async () => {
+  const stored = new Map<string, Uint8Array>()
+  const valueStore: ValueStore = {
+    put: (key, bytes) => Promise.resolve(void stored.set(key, bytes)),
+    get: key => Promise.resolve(stored.get(key)),
+    delete: key => Promise.resolve(void stored.delete(key)),
+  }
+  await using scene = await TaskCluster.start()
+  await using cluster = await connectCluster({ connect: scene.connect, valueStore })
+  const input = new Map([[1n, LARGE]])
+  const task = await cluster.queue('q').add('echo', input, { encoding: 'rich' })
+  await joinOn(scene, '127.0.0.1', { valueStore })
+  expect(((await task.result()) as typeof input).get(1n) === LARGE).toBe(true)
+  await (await cluster.queue('q').add('echo', LARGE, { delayMs: 86_400_000 })).cancel()
+  await uploadsEnd(scene)
+  await joinOn(scene, '127.0.0.1', { valueStore })
+  await eventually(() => stored.size === 1)
+  expect([...stored.keys()]).toEqual([expect.stringMatching(`^queues-result-${task.id}\\.\\w{64}$`)])
+})
 
 test("large values in queues - the nodes' store gets the inputs of all producers, and those of its own users once", async () => {
   const stored = new Map<string, Uint8Array>()

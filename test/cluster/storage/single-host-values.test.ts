@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { randomBytes } from 'node:crypto'
 import { readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

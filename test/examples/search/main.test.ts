@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { readdirSync, writeFileSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -43,7 +41,7 @@ function startNode(...args: string[]): TestProcess {
 describe('search example', () => {
   test(
     'without a terminal - shows leader, progress, hits and workers, ends with 0, and leaves nothing behind',
-    { tags: ['smoke'] },
+    { tags: ['quick'] },
     async () => {
       const search = start('--dir', path('notes'), '--query', 'Leader ELECTION', '--nodes', '2')
       expect(await search.ended).toEqual({ code: 0, signal: null })

@@ -1,5 +1,3 @@
-// @module-tag slow
-
 // The faults of macOS and Windows that Linux can show. `npm run test:windows` has the whole scenes.
 
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
@@ -106,7 +104,6 @@ test.for([
   ['win32', { hasPipe: true }],
 ] as const)(
   '%s - a live server holds a lock of the kernel, and a stranger with its pid blocks nothing',
-  { tags: ['thorough'] },
   async ([system, lock]) => {
     await using folder = temporaryFolder()
     const data = join(folder.path, 'data')
@@ -128,21 +125,17 @@ test.for([
   },
 )
 
-test(
-  'win32 - the server of embedded: can be restarted, and a stop does not look like a crash',
-  { tags: ['thorough'] },
-  async () => {
-    await using folder = temporaryFolder()
-    const data = join(folder.path, 'data')
-    const run = (...args: string[]) => conclave(args, as('win32'), folder.path)
-    const server = (...args: string[]) => run('server', ...args, '--data-dir', data)
-    await run('zk', 'ls', '/', '--connect', `embedded:${data}`)
-    const restarted = await server('restart', '--port', '0')
-    await server('stop')
-    expect(restarted.code, restarted.output).toBe(0)
-    expect(readdirSync(data)).not.toContain('conclave-server.json')
-  },
-)
+test('win32 - the server of embedded: can be restarted, and a stop does not look like a crash', async () => {
+  await using folder = temporaryFolder()
+  const data = join(folder.path, 'data')
+  const run = (...args: string[]) => conclave(args, as('win32'), folder.path)
+  const server = (...args: string[]) => run('server', ...args, '--data-dir', data)
+  await run('zk', 'ls', '/', '--connect', `embedded:${data}`)
+  const restarted = await server('restart', '--port', '0')
+  await server('stop')
+  expect(restarted.code, restarted.output).toBe(0)
+  expect(readdirSync(data)).not.toContain('conclave-server.json')
+})
 
 test('hub - a port in use names the flag', async () => {
   await using folder = temporaryFolder()

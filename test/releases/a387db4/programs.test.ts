@@ -97,7 +97,7 @@ describe('jobs', () => {
     expect(JSON.parse(stdout).jobs).toMatchObject([{ attempts: 7, maxAttempts: 7 }])
   })
 
-  test('a387db4 - run has --max-attempts', { tags: ['slow'] }, async () => {
+  test('a387db4 - run has --max-attempts', async () => {
     const options = ['--nodes', '1', '--input', tasks, '--envelope']
     const { code, stdout } = await run(bin, 'run', `${tasks}#fails`, ...options, '--max-attempts', '2')
     expect([code, JSON.parse(stdout).attempt]).toEqual([1, 2])

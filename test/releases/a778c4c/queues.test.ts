@@ -31,7 +31,7 @@ describe.each(['paged', 'logged'])('%s tasks of a778c4c', name => {
   const task = label => cluster.task(ids[name][label])
   const resultsOf = (...labels) => Promise.all(labels.map(label => task(label).result()))
 
-  test('outcomes - are found, and a remembered dedup key still holds', { tags: ['slow'] }, async () => {
+  test('outcomes - are found, and a remembered dedup key still holds', async () => {
     expect(await task('succeeded').result()).toEqual(old(0))
     await expect(task('cancelled').result()).rejects.toMatchObject({ code: 'TASK_CANCELLED' })
     const again = await cluster.queue(name).add('halts', 9, { dedupKey: 'kept' })
@@ -55,41 +55,37 @@ describe.each(['paged', 'logged'])('%s tasks of a778c4c', name => {
     expect(await task('sleepsOn').info()).toMatchObject({ state: 'parked' })
   })
 
-  test(
-    'paused queue - keeps its settings and keys, and then runs its tasks and children',
-    { tags: ['slow'] },
-    async () => {
-      const queue = cluster.queue(`${name}.paused`)
-      expect(await queue.stats()).toMatchObject({
-        waiting: 8,
-        cancelled: 1,
-        settings: {
-          isPaused: true,
-          concurrency: 2,
-          rateLimit: { max: 100, durationMs: 10 },
-          keyConcurrency: 1,
-          keyRateLimit: { max: 50, durationMs: 10 },
-          maxBytes: 10_000_000,
-          retentionMs: RETENTION_MS,
-          deadLetterMs: RETENTION_MS,
-        },
-      })
-      expect(await task('waiting').info()).toMatchObject({ key: 'acme' })
-      const duplicate = await queue.add('halts', 9, { dedupKey: 'once' })
-      expect(duplicate).toMatchObject({ id: ids[name].deduplicated, isDuplicate: true })
-      const replacement = await queue.add('halts', 9, { debounceKey: 'last' })
-      await queue.resume()
+  test('paused queue - keeps its settings and keys, and then runs its tasks and children', async () => {
+    const queue = cluster.queue(`${name}.paused`)
+    expect(await queue.stats()).toMatchObject({
+      waiting: 8,
+      cancelled: 1,
+      settings: {
+        isPaused: true,
+        concurrency: 2,
+        rateLimit: { max: 100, durationMs: 10 },
+        keyConcurrency: 1,
+        keyRateLimit: { max: 50, durationMs: 10 },
+        maxBytes: 10_000_000,
+        retentionMs: RETENTION_MS,
+        deadLetterMs: RETENTION_MS,
+      },
+    })
+    expect(await task('waiting').info()).toMatchObject({ key: 'acme' })
+    const duplicate = await queue.add('halts', 9, { dedupKey: 'once' })
+    expect(duplicate).toMatchObject({ id: ids[name].deduplicated, isDuplicate: true })
+    const replacement = await queue.add('halts', 9, { debounceKey: 'last' })
+    await queue.resume()
 
-      expect(await replacement.result()).toEqual(today(9))
-      // A new leader replaces no task that a worker of the last leader may hold. The key then keeps the order.
-      expect([today(4), today(9)]).toContainEqual(await task('debounced').result())
-      const plain = await resultsOf('waiting', 'first', 'second', 'deduplicated', 'needsLabel')
-      expect(plain).toEqual([0, 1, 2, 3, 5].map(today))
-      const [first, second] = await Promise.all([task('first').info(), task('second').info()])
-      expect(second.endedAtMs).toBeGreaterThanOrEqual(first.endedAtMs)
-      expect(await resultsOf('rich', 'spawns')).toEqual([new Map([['a', 1n]]), [old(0), today(1)]])
-    },
-  )
+    expect(await replacement.result()).toEqual(today(9))
+    // A new leader replaces no task that a worker of the last leader may hold. The key then keeps the order.
+    expect([today(4), today(9)]).toContainEqual(await task('debounced').result())
+    const plain = await resultsOf('waiting', 'first', 'second', 'deduplicated', 'needsLabel')
+    expect(plain).toEqual([0, 1, 2, 3, 5].map(today))
+    const [first, second] = await Promise.all([task('first').info(), task('second').info()])
+    expect(second.endedAtMs).toBeGreaterThanOrEqual(first.endedAtMs)
+    expect(await resultsOf('rich', 'spawns')).toEqual([new Map([['a', 1n]]), [old(0), today(1)]])
+  })
 
   test('flow that waits for an event - keeps its order key, and finishes', async () => {
     expect(await task('behindParked').info()).toMatchObject({ state: 'waiting', orderKey: 'held' })

@@ -8,7 +8,7 @@ import {
 } from '@conclave/client'
 import { createHash } from 'node:crypto'
 import { expect, test } from 'vitest'
-import { describeEachEngine } from '../../support/engines.ts'
+import { describeEachRelease } from '../../support/engines.ts'
 
 /** Returns the id of a user in the scheme `digest`: `user:base64(sha1(user:password))`. */
 function digestId(user: string, password: string): string {
@@ -17,7 +17,7 @@ function digestId(user: string, password: string): string {
 
 const alice = { scheme: 'digest', auth: 'alice:secret' }
 
-describeEachEngine('access control', fixture => {
+describeEachRelease('access control', fixture => {
   test('world - a permission that nobody has is refused to everybody', async () => {
     const zk = await fixture.connect()
     await zk.create('/a', 'x', { acl: READ_ACL })

@@ -1,6 +1,6 @@
 import { BadVersionError, MultiError, NodeExistsError, NoNodeError } from '@conclave/client'
 import { expect, test } from 'vitest'
-import { describeEachEngine } from '../../support/engines.ts'
+import { describeEachRelease } from '../../support/engines.ts'
 
 /** The codes of `MultiError.errorCodes`. */
 const OK = 0
@@ -9,7 +9,7 @@ const NO_NODE = -101
 const BAD_VERSION = -103
 const NODE_EXISTS = -110
 
-describeEachEngine('multi', fixture => {
+describeEachRelease('multi', fixture => {
   test('multi - applies all operations in one transaction, and each sees the earlier ones', async () => {
     const zk = await fixture.connect()
     await zk.create('/old')

@@ -36,7 +36,7 @@ describeEachEngine('sessions', fixture => {
     expect([...(await zk.getChildren('/')).children].sort()).toEqual(['mine', 'stays'])
   })
 
-  test('sessions - a silent session expires with its ephemeral znodes', { tags: ['slow'] }, async () => {
+  test('sessions - a silent session expires with its ephemeral znodes', async () => {
     const zk = await fixture.connect()
     await using proxy = await FaultProxy.start(fixture.server.endpoint)
     const owner = await ZooKeeper.connect(fixture.connectString.replace(/^[^/]+/, proxy.connectString), {
@@ -52,7 +52,7 @@ describeEachEngine('sessions', fixture => {
     expect(states).toEqual(['suspended', 'lost', 'closed'])
   })
 
-  test('sessions - pings keep a session alive', { tags: ['slow'] }, async () => {
+  test('sessions - pings keep a session alive', async () => {
     const [zk, idle] = [await fixture.connect(), await fixture.connect({ sessionTimeoutMs: 2_000 })]
     await idle.create('/e', null, { mode: 'ephemeral' })
     const states = recordStates(idle)

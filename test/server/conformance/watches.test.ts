@@ -1,7 +1,7 @@
 import { NoNodeError, type WatchedEvent, type Watcher } from '@conclave/client'
 import { eventually } from '@conclave/testing'
 import { expect, test } from 'vitest'
-import { describeEachEngine } from '../../support/engines.ts'
+import { describeEachRelease } from '../../support/engines.ts'
 
 /** Records events in the form `type path`. */
 class Recorder {
@@ -15,7 +15,7 @@ class Recorder {
   }
 }
 
-describeEachEngine('watches', fixture => {
+describeEachRelease('watches', fixture => {
   test('getData - its watch reports one change of the data', async () => {
     const [zk, other] = [await fixture.connect(), await fixture.connect()]
     const recorder = new Recorder()

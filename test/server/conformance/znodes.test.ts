@@ -8,9 +8,9 @@ import {
   type Stat,
 } from '@conclave/client'
 import { expect, test } from 'vitest'
-import { describeEachEngine } from '../../support/engines.ts'
+import { describeEachRelease } from '../../support/engines.ts'
 
-describeEachEngine('znodes', fixture => {
+describeEachRelease('znodes', fixture => {
   test('create - returns the path and the stat of a new znode', async () => {
     const zk = await fixture.connect()
     const parent = (await zk.exists('/'))!

@@ -155,45 +155,41 @@ async function besideOthers<Result>(work: () => Promise<Result>): Promise<Result
   return working
 }
 
-test(
-  'hostile client - admin commands list 200,000 watches and 150,000 ephemeral znodes while other clients are served',
-  { tags: ['thorough', 'slow'] },
-  async () => {
-    const session = await RawSession.connect(server.endpoint, { timeoutMs: 40_000 })
-    onTestFinished(() => session.close())
-    for (let from = 0; from < WATCHED; from += 10_000) {
-      const existWatches = Array.from({ length: 10_000 }, (_, i) => `/missing-${from + i}`)
-      const watches = { relativeZxid: 0n, dataWatches: [], existWatches, childWatches: [] }
-      expect((await session.call(setWatches, watches)).errorCode).toBe(0)
-    }
-    for (let from = 0; from < EPHEMERALS; from += 5_000) {
-      const ops = Array.from({ length: 5_000 }, (_, i) => {
-        return { op: 'create' as const, path: `/e-${from + i}`, data: null, acl: OPEN_ACL, flags: 1 }
-      })
-      expect((await session.call(multi, { ops })).errorCode).toBe(0)
-    }
-    const countLines = (answer: string): number => answer.split('\n').length
-    for (const [word, count] of [
-      ['wchc', WATCHED],
-      ['wchp', 2 * WATCHED],
-      ['dump', EPHEMERALS],
-    ] as const) {
-      const answer = await besideOthers(() => fourLetterWord(server.endpoint, word, 60_000))
-      expect(countLines(answer)).toBeGreaterThan(count)
-    }
-    for (const [name, count] of [
-      ['watches', WATCHED],
-      ['dump', EPHEMERALS],
-    ] as const) {
-      const { body } = await besideOthers(() => ask('GET', `/commands/${name}`))
-      expect(countLines(body)).toBeGreaterThan(count)
-      expect(JSON.parse(body)).toMatchObject({ command: name, error: null })
-    }
-    expect(await fourLetterWord(server.endpoint, 'mntr')).toMatch(/^zk_ephemerals_count\t150000$/m)
-  },
-)
+test('hostile client - admin commands list 200,000 watches and 150,000 ephemeral znodes while other clients are served', async () => {
+  const session = await RawSession.connect(server.endpoint, { timeoutMs: 40_000 })
+  onTestFinished(() => session.close())
+  for (let from = 0; from < WATCHED; from += 10_000) {
+    const existWatches = Array.from({ length: 10_000 }, (_, i) => `/missing-${from + i}`)
+    const watches = { relativeZxid: 0n, dataWatches: [], existWatches, childWatches: [] }
+    expect((await session.call(setWatches, watches)).errorCode).toBe(0)
+  }
+  for (let from = 0; from < EPHEMERALS; from += 5_000) {
+    const ops = Array.from({ length: 5_000 }, (_, i) => {
+      return { op: 'create' as const, path: `/e-${from + i}`, data: null, acl: OPEN_ACL, flags: 1 }
+    })
+    expect((await session.call(multi, { ops })).errorCode).toBe(0)
+  }
+  const countLines = (answer: string): number => answer.split('\n').length
+  for (const [word, count] of [
+    ['wchc', WATCHED],
+    ['wchp', 2 * WATCHED],
+    ['dump', EPHEMERALS],
+  ] as const) {
+    const answer = await besideOthers(() => fourLetterWord(server.endpoint, word, 60_000))
+    expect(countLines(answer)).toBeGreaterThan(count)
+  }
+  for (const [name, count] of [
+    ['watches', WATCHED],
+    ['dump', EPHEMERALS],
+  ] as const) {
+    const { body } = await besideOthers(() => ask('GET', `/commands/${name}`))
+    expect(countLines(body)).toBeGreaterThan(count)
+    expect(JSON.parse(body)).toMatchObject({ command: name, error: null })
+  }
+  expect(await fourLetterWord(server.endpoint, 'mntr')).toMatch(/^zk_ephemerals_count\t150000$/m)
+})
 
-test('hostile client - hundreds of idle connections do not block monitors', { tags: ['slow'] }, async () => {
+test('hostile client - hundreds of idle connections do not block monitors', async () => {
   for (let i = 0; i < 300; i++) {
     const socket = connect(adminPort, '127.0.0.1')
     onTestFinished(() => void socket.destroy())
@@ -204,30 +200,22 @@ test('hostile client - hundreds of idle connections do not block monitors', { ta
   expect((await ask('GET', '/metrics')).status).toBe(200)
 })
 
-test(
-  'hostile client - the server still accepts writes after a refused restore',
-  { tags: ['slow'] },
-  async () => {
-    expect((await ask('POST', '/commands/restore', {}, 'x')).status).toBeGreaterThanOrEqual(401)
-    await expectWritable()
-  },
-)
+test('hostile client - the server still accepts writes after a refused restore', async () => {
+  expect((await ask('POST', '/commands/restore', {}, 'x')).status).toBeGreaterThanOrEqual(401)
+  await expectWritable()
+})
 
-test(
-  'four-letter words - envi is answered under a user id without a name, as in a container',
-  { tags: ['slow'] },
-  async () => {
-    // Under its new user id, a server cannot read its data folder any more, so no other test can share it.
-    const port = await freePort()
-    await using nameless = await EmbeddedServerProcess.start({
-      env: {
-        NODE_OPTIONS: `--require=${fileURLToPath(new URL('support/nameless-user.cjs', import.meta.url))}`,
-      },
-      settings: { 'admin.enableServer': 'true', 'admin.serverPort': port, '4lw.commands.whitelist': '*' },
-    })
-    process.kill(nameless.pid, 'SIGUSR2')
-    await eventually(async () => (await fourLetterWord(nameless.endpoint, 'envi')).includes('user.name=?'))
-    const answer = await fetch(`http://127.0.0.1:${port}/commands/environment`)
-    expect(await answer.json()).toMatchObject({ 'user.name': '?' })
-  },
-)
+test('four-letter words - envi is answered under a user id without a name, as in a container', async () => {
+  // Under its new user id, a server cannot read its data folder any more, so no other test can share it.
+  const port = await freePort()
+  await using nameless = await EmbeddedServerProcess.start({
+    env: {
+      NODE_OPTIONS: `--require=${fileURLToPath(new URL('support/nameless-user.cjs', import.meta.url))}`,
+    },
+    settings: { 'admin.enableServer': 'true', 'admin.serverPort': port, '4lw.commands.whitelist': '*' },
+  })
+  process.kill(nameless.pid, 'SIGUSR2')
+  await eventually(async () => (await fourLetterWord(nameless.endpoint, 'envi')).includes('user.name=?'))
+  const answer = await fetch(`http://127.0.0.1:${port}/commands/environment`)
+  expect(await answer.json()).toMatchObject({ 'user.name': '?' })
+})

@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import {
   create,
   createModeToFlags,
@@ -162,7 +160,7 @@ test('a large subtree - can be counted 20 times at once while other clients are 
     expect(response).toEqual({ totalNumber: 100_000 })
 })
 
-test('unlimited watches - paths of a megabyte, from many connections', { tags: ['thorough'] }, async () => {
+test('unlimited watches - paths of a megabyte, from many connections', async () => {
   const sessions: RawSession[] = []
   for (let i = 0; i < 10; i++) {
     const session = await connect()

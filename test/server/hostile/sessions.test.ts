@@ -84,25 +84,19 @@ describe('sessions - others can read an ephemeralOwner', () => {
     })
   })
 
-  test(
-    'flood - a thousand wrong passwords at a time leave the owner connected',
-    { tags: ['slow'] },
-    async () => {
-      await whileWriting(async owner => {
-        const { sessionId } = owner.session
-        for (let round = 0; round < 5; round++) {
-          const attempts = Array.from({ length: 200 }, () =>
-            steal(server.endpoint, sessionId, randomBytes(16)),
-          )
-          expect(new Set(await Promise.all(attempts))).toEqual(new Set([false]))
-        }
-      })
-      // The flood must not fill the disk with warnings.
-      const warnings = server.process.stderr.match(/wrong session password/g) ?? []
-      expect(warnings.length).toBeGreaterThan(0)
-      expect(warnings.length).toBeLessThan(100)
-    },
-  )
+  test('flood - a thousand wrong passwords at a time leave the owner connected', async () => {
+    await whileWriting(async owner => {
+      const { sessionId } = owner.session
+      for (let round = 0; round < 5; round++) {
+        const attempts = Array.from({ length: 200 }, () => steal(server.endpoint, sessionId, randomBytes(16)))
+        expect(new Set(await Promise.all(attempts))).toEqual(new Set([false]))
+      }
+    })
+    // The flood must not fill the disk with warnings.
+    const warnings = server.process.stderr.match(/wrong session password/g) ?? []
+    expect(warnings.length).toBeGreaterThan(0)
+    expect(warnings.length).toBeLessThan(100)
+  })
 
   test('guess - the ids near a known session id are unused', async () => {
     await using first = await RawSession.connect(server.endpoint)

@@ -138,7 +138,7 @@ test.for([
   },
 )
 
-test('call server - keeps answers up to its limit, until their receipts', { tags: ['slow'] }, () => {
+test('call server - keeps answers up to its limit, until their receipts', { tags: ['ci'] }, () => {
   const { connect, endAll } = start()
   const first = connect()
   const endOf = (callId: string, bytes: number): string => {

@@ -58,7 +58,7 @@ test('retried job - runs on the only node, although that node had begun its task
   ])
 })
 
-test('a flood of failed attempts - is written in transactions of limited size', { tags: ['slow'] }, () => {
+test('a flood of failed attempts - is written in transactions of limited size', { tags: ['ci'] }, () => {
   const driver = new Driver()
   driver.isChecking = false
   driver.link('w', { slots: 100_000 })

@@ -42,7 +42,7 @@ function twoSuspects(): Driver {
 }
 
 describe('dispatch machine', () => {
-  it('unconfirmed write - the leader stops assigning tasks', { tags: ['slow'] }, () => {
+  it('unconfirmed write - the leader stops assigning tasks', { tags: ['ci'] }, () => {
     const driver = new Driver()
     driver.link('w')
     let effects = driver.load(job('j', 1_000_000))

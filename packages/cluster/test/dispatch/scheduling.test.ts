@@ -88,7 +88,7 @@ test.each([
 
 test(
   'priority - an important job with long tasks runs although many short tasks wait',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   () => {
     const { driver, first } = started(100_000, {})
     let effects = driver.step(results(first[0]!, '1'))

@@ -71,7 +71,7 @@ const endsOf = (...runs: (readonly [count: number, end: number])[]): Uint8Array 
 
 test(
   'checkpoint - the next leader reads it instead of the first results, and the segments after it',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async () => {
     await using coordination = await SimulatedCoordination.start()
     const { zk, layout, summarized, load } = await abandonedJob(coordination)
@@ -89,7 +89,7 @@ test(
 
 test(
   'checkpoint - a retried job runs its failed tasks again, also those in the checkpoint',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async () => {
     await using coordination = await SimulatedCoordination.start()
     const { load } = await abandonedJob(coordination)

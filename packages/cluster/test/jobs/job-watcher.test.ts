@@ -141,7 +141,7 @@ test.each([
   ['on a server before 3.6', false],
 ])(
   'job watcher - knows exactly the existing jobs after changes and lost connections, %s',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async (_, isNew) => {
     for (let seed = 1; seed <= 4; seed++) {
       await using coordination = await SimulatedCoordination.start()

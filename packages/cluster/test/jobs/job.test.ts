@@ -21,7 +21,7 @@ test('job - a cancellation after the end of the job has no effect', async () => 
   expect((await coordination.passing(job.record())).state).toBe('finished')
 })
 
-test('job - a removal is announced before anything is deleted', { tags: ['slow'] }, async () => {
+test('job - a removal is announced before anything is deleted', { tags: ['ci'] }, async () => {
   await using coordination = await SimulatedCoordination.start()
   const { layout } = coordination
   const { zk } = await coordination.connect()

@@ -27,7 +27,7 @@ async function writeResult(
   ])
 }
 
-test('result reader - misses no result, whenever it is written', { tags: ['slow'] }, async () => {
+test('result reader - misses no result, whenever it is written', { tags: ['ci'] }, async () => {
   await using coordination = await SimulatedCoordination.start()
   const { layout } = coordination
   const { zk } = await coordination.connect()

@@ -116,7 +116,7 @@ describe('a worker without a link', () => {
       ['a limit of a key', { keyConcurrency: 1 }, { key: 'k' }],
     ] as const)(
       'aborts a task with %s before it moves, if the link never returns',
-      { tags: ['slow'] },
+      { tags: ['ci'] },
       ([, settings, options]) =>
         story(async ({ queue, told, block, addRival, replaceLeader }) => {
           await queue.configure(settings)

@@ -140,7 +140,7 @@ async function whileWorking<T>(
 describe('leader - a corrupt job fails with a reason, and other jobs continue', () => {
   test.each(Object.entries(CORRUPTIONS))(
     '%s, before there is a leader',
-    { tags: ['slow'] },
+    { tags: ['ci'] },
     async (_what, [code, corrupt]) => {
       await using coordination = await SimulatedCoordination.start()
       const { layout } = coordination

@@ -19,7 +19,7 @@ function definePool(close: () => unknown = () => {}) {
 
 test(
   'resources - stay open until the last worker of any connection has finished its task',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   () =>
     withApplications(async ({ connect, world, logged }) => {
       using pool = definePool(() => Promise.reject(new Error('stuck')))
@@ -61,7 +61,7 @@ test('resources - close once if a further worker comes and goes while they close
     expect(closes).toBe(1)
   }))
 
-test('worker - tells the end of each attempt once', { tags: ['slow'] }, () =>
+test('worker - tells the end of each attempt once', { tags: ['ci'] }, () =>
   withApplications(async ({ connect, world }) => {
     const { work, queue } = await connect('a')
     const worker = await work({
@@ -144,7 +144,7 @@ test('worker - a closing connection lets its task finish, and starts no further 
     expect((await b.cluster.status()).workers).toEqual([])
   }))
 
-test('worker - without a leader, each one warns, and the log has one line', { tags: ['slow'] }, () =>
+test('worker - without a leader, each one warns, and the log has one line', { tags: ['ci'] }, () =>
   withApplications(async ({ connect, world, logged }) => {
     using warning = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
     const [a, silent, deaf] = [

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 
 import { LeaderElection } from '@conclave/recipes'
 import { expect, test } from 'vitest'

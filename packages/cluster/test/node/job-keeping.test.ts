@@ -280,7 +280,7 @@ test("leader - keeps the times of a new job after the servers' clock was set bac
 
 test(
   'leader - knows which tasks with one attempt have begun on the workers that died with the last leader',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async () => {
     await using coordination = await SimulatedCoordination.start()
     const workers = ['u', 'v', 'w'].map(id => new ScriptedWorker(id))

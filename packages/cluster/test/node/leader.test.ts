@@ -13,7 +13,7 @@ async function listening(coordination: SimulatedCoordination, id: string): Promi
 
 test(
   'leader - takes over the tasks that a worker holds, and hands out only the others',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async () => {
     await using coordination = await SimulatedCoordination.start()
     const job = await submit(coordination, 2)

@@ -21,7 +21,7 @@ async function znodesBelow(zk, root) {
 
 test.each(['uploading', 'submitted', 'cancelling', 'finished', 'removing', 'unheard-of'])(
   'job of a newer version, %s - the leader and its readers change nothing',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async state => {
     await using coordination = await SimulatedCoordination.start()
     const { zk } = await coordination.connect()

@@ -1,6 +1,7 @@
-// @module-tag slow
+// @module-tag ci
 
 import { expect, test } from 'vitest'
+import { seeds } from '../../../../test/support/seeds.ts'
 import { resultOwnerOf } from '../../src/storage/values/queued-owner.ts'
 import {
   killArchivistAtStep,
@@ -9,7 +10,7 @@ import {
 } from '../support/queues/archive-scenarios.ts'
 import { replaceNode } from '../support/queues/faults.ts'
 import type { QueueWorld } from '../support/queues/queue-world.ts'
-import { FOLD_AGE_MS, seeds, unfinished } from '../support/queues/scenarios.ts'
+import { FOLD_AGE_MS, unfinished } from '../support/queues/scenarios.ts'
 import type { Order } from '../support/queues/simulated-producer.ts'
 
 test.for([40, 81])('archive - keeps all outcomes if the leader dies at step %d', async step => {

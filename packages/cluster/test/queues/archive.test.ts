@@ -46,7 +46,7 @@ async function expectOnlyNamedObjects(rig: ArchiveRig): Promise<void> {
 
 test.for(Object.keys(ORDERS))(
   'archive - finds each outcome of tasks %s with few reads',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async order => {
     const rig = await filled(ORDERS[order]!(6_000).map(id => ({ id })))
     const { objects, outcomes } = rig
@@ -164,7 +164,7 @@ async function listAll(rig: ArchiveRig, search: Search): Promise<{ ids: number[]
 
 test.for(['in order', 'with children'])(
   'archive - lists and counts tasks %s',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async order => {
     const rig = await filled(mixed(order))
     const [since, until] = [rig.outcomes[250]!.endedAtMs, rig.outcomes[750]!.endedAtMs]

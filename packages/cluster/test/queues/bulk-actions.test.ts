@@ -59,7 +59,7 @@ test('bulk action - refuses a missing or misspelt filter', async () => {
 
 test(
   'retryAll - spreads dead letters evenly and in order, and retries each once',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async () => {
     await using scene = await startScene(die, { ...RARE_FOLDS, slots: 400 })
     const { queue, does } = scene
@@ -82,7 +82,7 @@ test(
 
 test(
   'cancelAll - goes on under the next leader, in short commits, and starts no task of an order key',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async () => {
     await using scene = await startScene(
       (_, { signal }) => sleep(scene.world.simulated.clock, HOUR_MS, signal),
@@ -133,7 +133,7 @@ test('empty - ends all tasks and waits, and keeps the settings', async () => {
   expect(scene.begun).toEqual(['bad', 'runs'])
 })
 
-test('remove - forgets a queue for good, and a later add creates it again', { tags: ['slow'] }, async () => {
+test('remove - forgets a queue for good, and a later add creates it again', { tags: ['ci'] }, async () => {
   await using scene = await startScene(
     (input, { signal }) => (input === 'hangs' ? sleep(scene.world.simulated.clock, HOUR_MS, signal) : input),
     RARE_FOLDS,

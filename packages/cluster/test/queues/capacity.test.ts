@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 
 import { expect, test } from 'vitest'
 import { FOLD_SHARE, MAX_QUEUES, TASK_BYTES } from '../../src/queues/model/limits.ts'

@@ -88,7 +88,7 @@ test('change - of the input costs a task neither its turn nor its place in an or
 
 test(
   'change - gives each of many tasks its own priority, and keeps their other options',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async () => {
     await using scene = await startScene(() => Promise.reject(new Error('again')))
     const { queue, does } = scene
@@ -210,7 +210,7 @@ test.for([
   ['reserve', ['reserve', 'child', 'mail']],
 ] as const)(
   'retry - from the step %s repeats %j, and keeps the event',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async ([fromStep, repeated]) => {
     const runs: string[] = []
     await using scene = await startScene(checkout(runs))

@@ -68,7 +68,7 @@ async function startCold(
 }
 
 describe.for(['waiting', 'delayed', 'dead', 'remembered'] as const)('a %s task on a shelf', state => {
-  test('has its duplicates, and stays there', { tags: ['slow'] }, async () => {
+  test('has its duplicates, and stays there', { tags: ['ci'] }, async () => {
     await using scene = await startCold(state)
     const { queue, does, cold } = scene
     const shelf = scene.shelfOf(cold)
@@ -85,7 +85,7 @@ describe.for(['waiting', 'delayed', 'dead', 'remembered'] as const)('a %s task o
     expect(scene.shelfOf(cold)).toBe(shelf)
   })
 
-  test('has its duplicates from the inbox, also after a takeover', { tags: ['slow'] }, async () => {
+  test('has its duplicates from the inbox, also after a takeover', { tags: ['ci'] }, async () => {
     await using scene = await startCold(state)
     const { world, queue, does, cold } = scene
     await scene.stop()
@@ -143,7 +143,7 @@ describe('a task on a shelf', () => {
 
   test(
     'fails its waits, and can be retried and discarded, if it is a dead letter',
-    { tags: ['slow'] },
+    { tags: ['ci'] },
     async () => {
       await using scene = await startCold('dead')
       const { does, tasks, cold } = scene
@@ -158,7 +158,7 @@ describe('a task on a shelf', () => {
 
   test.for(['link', 'inbox', 'dead store'] as const)(
     'gets its events in order: %s',
-    { tags: ['slow'] },
+    { tags: ['ci'] },
     async way => {
       await using scene = await startCold('waiting', { prefix: 'wait' })
       const { world, does, queue, cold } = scene
@@ -175,7 +175,7 @@ describe('a task on a shelf', () => {
 
   test(
     'never starts after a cancellation from the inbox, which frees its dedup key',
-    { tags: ['slow'] },
+    { tags: ['ci'] },
     async () => {
       await using scene = await startCold('waiting')
       const { does, queue, cold, producer } = scene
@@ -202,7 +202,7 @@ describe('an add beside shelves', () => {
     expect([await scene.endOf(task), scene.reads()]).toEqual(['new', 0])
   })
 
-  test('reads each shelf once for a replay, and writes none', { tags: ['slow'] }, async () => {
+  test('reads each shelf once for a replay, and writes none', { tags: ['ci'] }, async () => {
     await using scene = await startCold('remembered', { count: 200 })
     const { world, queue, does, tasks } = scene
     const pages = world.store.pages()
@@ -218,7 +218,7 @@ describe('an add beside shelves', () => {
 
   test(
     'stays exact if its frame names more shelves than the leader reads in time',
-    { tags: ['slow'] },
+    { tags: ['ci'] },
     async () => {
       await using scene = await startCold('remembered', { count: 400 })
       const { world, queue, does, tasks } = scene

@@ -115,7 +115,7 @@ test('deadline - a new leader lets the attempt go on that has begun in time', as
 
 test.for([undefined, 20 * MINUTE_MS])(
   'deadline - ends tasks in the store, with a delay of %s',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   delayMs => {
     const world = new ShelfMachine()
     const ids = world.add(1_000, at => ({

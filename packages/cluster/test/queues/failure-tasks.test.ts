@@ -26,7 +26,7 @@ test('failure task - gets the ids, the names and the error, also in a full queue
 
 test.for([1, 2, 3, 4, 5, 6])(
   'failure task - comes once if the leader dies at moment %i of its writes',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async moment => {
     await using scene = await startScene(reporting)
     const { world, queue, does } = scene

@@ -32,7 +32,7 @@ describe.each<[string, QueueChanges]>([
     ['other options and another key', { key: 'x' }, { key: 'y', timeoutMs: 5, attempts: 1 }],
     ['another name and the same key', { task: 'a', key: 'x' }, { task: 'b', key: 'x' }],
     ['another name and no key', { task: 'a' }, { task: 'b' }],
-  ])('a task with %s does not wait for 200 others', { tags: ['slow'] }, (_what, first, other) => {
+  ])('a task with %s does not wait for 200 others', { tags: ['ci'] }, (_what, first, other) => {
     const namesTakeTurns = (first.key ?? first.orderKey) === (other.key ?? other.orderKey)
     const rig = limited({ ...limits, namesTakeTurns })
     rig.add(many(200, () => first))
@@ -69,7 +69,7 @@ test.each<QueueChanges>([{ keyConcurrency: 1 }, { keyRateLimit: { max: 1, durati
 
 test(
   'priorities - any number of them start in order, the oldest first, also under the next leader',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   () => {
     forEachSeed(random => {
       const rig = new LeaderRig()
@@ -111,7 +111,7 @@ test.each<[string, (at: number) => NewTask]>([
   ['backoff', at => ({ backoff: { delayMs: 1 + at } })],
 ])(
   'own options - 12,000 tasks with another %s each leave room for other queues',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   (_name, task) => {
     const rig = new LeaderRig()
     rig.add(many(12_000, task))

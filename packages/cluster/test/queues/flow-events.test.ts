@@ -41,7 +41,7 @@ const reminded = (scene: FlowScene, count: number) =>
 describe('flows - a wait that has lost a race', () => {
   test.each(Object.entries({ ...RACES, 'async functions': HIDDEN_RACE }))(
     'takes no event from a later round, with %s',
-    { tags: ['slow'] },
+    { tags: ['ci'] },
     async (_, race) => {
       await using scene = await FlowScene.start()
       const task = await addLoop(scene, race, 1)
@@ -144,24 +144,20 @@ describe('flows - unread events', () => {
   test.each([
     ['small', Array(MAX_UNREAD_EVENTS + 1).fill(1)],
     ['large', Array(53).fill('x'.repeat(10_000))],
-  ])(
-    '%s ones keep out no awaited event, no early event and no step',
-    { tags: ['slow'] },
-    async (_, values) => {
-      await using scene = await FlowScene.start()
-      const task = await scene.add(async ({ waitFor, step }) => {
-        const { length } = await waitFor<string>('go')
-        await Promise.all(Array.from({ length: 400 }, (_, at) => step(`step ${at}`, () => at)))
-        return [length, await waitFor('early'), await waitFor('noise')]
-      })
-      await scene.world.advance(100)
-      expect(await refusals(scene, task, values)).toEqual([
-        expect.stringContaining("does not wait for 'noise'"),
-      ])
-      await scene.send(task, 'early', 'x'.repeat(5_000))
-      await scene.takeOver()
-      await scene.send(task, 'go', 'x'.repeat(200_000))
-      expect(await scene.outcome(task)).toEqual([200_000, 'x'.repeat(5_000), values[0]])
-    },
-  )
+  ])('%s ones keep out no awaited event, no early event and no step', { tags: ['ci'] }, async (_, values) => {
+    await using scene = await FlowScene.start()
+    const task = await scene.add(async ({ waitFor, step }) => {
+      const { length } = await waitFor<string>('go')
+      await Promise.all(Array.from({ length: 400 }, (_, at) => step(`step ${at}`, () => at)))
+      return [length, await waitFor('early'), await waitFor('noise')]
+    })
+    await scene.world.advance(100)
+    expect(await refusals(scene, task, values)).toEqual([
+      expect.stringContaining("does not wait for 'noise'"),
+    ])
+    await scene.send(task, 'early', 'x'.repeat(5_000))
+    await scene.takeOver()
+    await scene.send(task, 'go', 'x'.repeat(200_000))
+    expect(await scene.outcome(task)).toEqual([200_000, 'x'.repeat(5_000), values[0]])
+  })
 })

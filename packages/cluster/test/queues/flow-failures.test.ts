@@ -51,7 +51,7 @@ function limited(concurrency: number, call) {
 }
 
 describe.each(Object.entries(SHAPES))('flows - a failure under %s', (_, shape) => {
-  test('is repeated by the next attempt, and nothing else is', { tags: ['slow'] }, async () => {
+  test('is repeated by the next attempt, and nothing else is', { tags: ['ci'] }, async () => {
     await using scene = await FlowScene.start()
     Object.assign(scene.failures, { b: 2 })
     scene.durations['a'] = 100
@@ -62,7 +62,7 @@ describe.each(Object.entries(SHAPES))('flows - a failure under %s', (_, shape) =
 
   test.each(['step', 'child'])(
     'is repeated by retry() of the next leader, for a %s',
-    { tags: ['slow'] },
+    { tags: ['ci'] },
     async kind => {
       await using scene = await FlowScene.start()
       scene.failures['b'] = 1

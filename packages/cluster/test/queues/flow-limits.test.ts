@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 // Flows at their limits, and with large values, on whole nodes.
 
 import { expect, test } from 'vitest'

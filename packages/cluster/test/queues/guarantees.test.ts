@@ -148,7 +148,7 @@ test('concurrency - a cancelled task keeps its place until its attempt is aborte
 
 test.for(['pause', 'cancel'])(
   '%s - resolves only when a distant worker has given its tasks up',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async what => {
     await using scene = await start(2)
     const { world, producer, runsOf } = scene
@@ -221,7 +221,7 @@ test.for([{ keyConcurrency: 1 }, { keyRateLimit: { max: 1, durationMs: 3_000 } }
   },
 )
 
-test('full queue - refuses clearly, holds up no other queue, and drains', { tags: ['slow'] }, async () => {
+test('full queue - refuses clearly, holds up no other queue, and drains', { tags: ['ci'] }, async () => {
   await using scene = await start(2)
   const { world, producer, untilOver } = scene
   await world.passing(producer.queue().configure({ maxBytes: 1_000, isPaused: true }))
@@ -261,7 +261,7 @@ test('full inbox - refuses clearly, and takes adds again when a leader has read 
   expect(patient.state).toBe('added')
 })
 
-test('znodes - stay flat beside a task that is delayed for a day', { tags: ['slow'] }, async () => {
+test('znodes - stay flat beside a task that is delayed for a day', { tags: ['ci'] }, async () => {
   await using scene = await start(2)
   const { world, producer, untilOver } = scene
   await world.passing(producer.queue().configure({ retentionMs: 1_000 }))
@@ -328,7 +328,7 @@ test('result - fails if the queues cannot be opened, also if another call has be
 
 test(
   'result - gives up a task that no node knows, and those behind it, unless its caller has set a limit',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async () => {
     await using scene = await start(2)
     const { world, producer, untilOver } = scene

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 // Workers fetch short tasks ahead. Each test lets one of them turn out long, and looks at the tasks behind it.
 
 import { describe, expect, test } from 'vitest'

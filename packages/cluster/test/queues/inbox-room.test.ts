@@ -71,7 +71,7 @@ test('inbox room - refuses commands beyond their reserve', () => {
   expect(new InboxRoom(NO_USAGE, NO_TALLY, 11_250).take(PAUSE)).toContain('the inbox has')
 })
 
-test('inbox room - counts each kind once', { tags: ['slow'] }, () => {
+test('inbox room - counts each kind once', { tags: ['ci'] }, () => {
   const room = new InboxRoom(NO_USAGE, NO_TALLY, 0)
   for (let at = 0; at < MAX_INBOX_KINDS; at++) expect(room.take(add(`task${at}`))).toBeUndefined()
   const next = new InboxRoom(NO_USAGE, decodeUsage(Buffer.from(encodeUsage(room.tally)), NO_TALLY), 1)

@@ -21,7 +21,7 @@ test.for([
   ['a sleep', { sleepMs: 10_000 }, 11_000, 'late'],
 ] as const)(
   'inbox - an event races %s by the time of its send: %j, %i ms',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async ([, work, afterMs, result]) => {
     await using scene = await startScene()
     const { world, queue, does } = scene
@@ -55,7 +55,7 @@ test('inbox - a timeout waits for an event that a slow leader has not seen yet',
 
 test(
   'inbox - a pause behind more tasks than one commit takes lets none of them begin',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async () => {
     await using scene = await startScene()
     const { queue, does, begun } = scene
@@ -168,7 +168,7 @@ test('inbox - the id of a duplicate takes an event that is in the inbox too', as
 
 test(
   'inbox - the id of a duplicate outlasts the retention while its first task lives',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async () => {
     await using scene = await startScene()
     const { world, queue, does } = scene
@@ -191,7 +191,7 @@ test(
 
 test.for(['set by a leader', 'set in the inbox', 'with a leader out of reach'])(
   'inbox - all producers together keep maxBytes: %s',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async when => {
     await using scene = await startScene()
     const { world, queue, does } = scene
@@ -214,7 +214,7 @@ test.for(['set by a leader', 'set in the inbox', 'with a leader out of reach'])(
   },
 )
 
-test('inbox - takes 1,000 queues, so a queue in use keeps its place', { tags: ['slow'] }, async () => {
+test('inbox - takes 1,000 queues, so a queue in use keeps its place', { tags: ['ci'] }, async () => {
   await using scene = await startScene()
   const { producer, queue, does } = scene
   await scene.start()
@@ -235,7 +235,7 @@ test('inbox - takes 1,000 queues, so a queue in use keeps its place', { tags: ['
 
 test(
   'inbox - an add to a further queue waits for a leader that can forget unused queues',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async () => {
     await using scene = await startScene()
     const { producer, does } = scene

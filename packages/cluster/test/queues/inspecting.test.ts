@@ -57,7 +57,7 @@ test.for([
   ['in pages', undefined],
 ] as const)(
   'list - pages through the outcomes %s by their ids, also under the next leader',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async ([, options]) => {
     await using scene = await startScene(2, options)
     const { queue, pass } = scene
@@ -80,7 +80,7 @@ test.for([
   },
 )
 
-test('list - ends a page at 4 MiB of inputs or results', { tags: ['slow'] }, async () => {
+test('list - ends a page at 4 MiB of inputs or results', { tags: ['ci'] }, async () => {
   await using scene = await startScene(2)
   const { queue, pass } = scene
   await pass(queue.pause())
@@ -319,7 +319,7 @@ test('drained - waits for waiting and running tasks, but not for delayed tasks',
   expect(world.history.runs.map(({ endTick }) => endTick !== undefined)).toEqual([true])
 })
 
-test('failures - are no longer kept when the follower leaves its loop', { tags: ['slow'] }, async () => {
+test('failures - are no longer kept when the follower leaves its loop', { tags: ['ci'] }, async () => {
   await using scene = await startScene(2)
   const { world, queue } = scene
   const failures = queue.failures()

@@ -48,7 +48,7 @@ async function pagesOf({ zk, layout }: QueueWorld): Promise<readonly string[]> {
 
 test(
   'page above 1 MB - from the log of a778c4c is written in parts, loaded, and removed with its parts',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async () => {
     await using world = await start()
     const errorOf = (event: string): string =>
@@ -95,7 +95,7 @@ test.for([
   [MAX_RECORD_BYTES, 4],
 ] as const)(
   'commit with %i bytes too many - has %i parts, which go with the log',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async ([excess, parts]) => {
     await using world = await start()
     const { zk, layout } = world

@@ -58,7 +58,7 @@ describe('loans', () => {
 
   test.for([false, true])(
     'are read by the next leader, and nothing overtakes them (folded: %s)',
-    { tags: ['slow'] },
+    { tags: ['ci'] },
     isFolded => {
       const { world, ids } = drained()
       if (isFolded) world.machine.foldSoon()

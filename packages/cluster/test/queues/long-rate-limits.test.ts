@@ -10,7 +10,7 @@ test.for([
   ['keyRateLimit', 'a fold', OFTEN],
 ] as const)(
   'a long %s - counts each start once after a takeover from %s',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async ([name, , options]) => {
     await using scene = await startScene(3, options)
     const { world, queue, pass, add } = scene

@@ -20,7 +20,7 @@ describe('the order across names', () => {
     expect(rig.drain().indexOf(20)).toBe(at)
   })
 
-  test('is that of one name, with any keys, delays, failures, limits and leaders', { tags: ['slow'] }, () => {
+  test('is that of one name, with any keys, delays, failures, limits and leaders', { tags: ['ci'] }, () => {
     forEachSeed(random => {
       const tasks = upTo(16).map(() =>
         choose<NewTask>(random, [
@@ -91,7 +91,7 @@ describe('the order across names', () => {
 
   test.for(['a recall', 'a new worker', 'a death', 'a takeover'])(
     'holds for held tasks after %s',
-    { tags: ['slow'] },
+    { tags: ['ci'] },
     async event => {
       await using scene = await startScene(0, {})
       const { world, producer } = scene
@@ -115,7 +115,7 @@ describe('the order across names', () => {
 
   test.for([false, true])(
     'holds for tasks from the store, with a takeover: %s',
-    { tags: ['slow'] },
+    { tags: ['ci'] },
     async takesOver => {
       const shelves = { ledgerBytes: 2_000, frontBytes: 400, shelfBytes: 800, soonMs: 60_000 }
       await using scene = await startScene(0, {

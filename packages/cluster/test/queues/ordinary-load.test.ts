@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 
 import { expect, test } from 'vitest'
 import { OUTCOME_WAIT_MS } from '../../src/queues/state/commit-log.ts'

@@ -138,7 +138,7 @@ test('own id - has 1 to 512 printable characters, and only an add takes it', asy
 
 test(
   'own id - from the inbox is found by another process before the leader has heard of the frame',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async () => {
     await using scene = await startScene((_, { waitFor }) => waitFor('paid'))
     const { queue, does, world } = scene

@@ -1,8 +1,9 @@
-// @module-tag slow
+// @module-tag ci
 
 import { expect, test } from 'vitest'
+import { seeds } from '../../../../test/support/seeds.ts'
 import { simulateFlows } from '../support/queues/flow-scenarios.ts'
-import { killLeaderAtStep, seeds, simulateQueues } from '../support/queues/scenarios.ts'
+import { killLeaderAtStep, simulateQueues } from '../support/queues/scenarios.ts'
 
 test.for(seeds(8))('simulation of queues - keeps the guarantees under faults, seed %i', async seed => {
   const { adds } = await simulateQueues(seed)

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 
 import { codeOf } from '@conclave/core'
 import { describe, expect, test } from 'vitest'
@@ -82,7 +82,7 @@ test('removal - rewrites a page whose other tasks all stay', async () => {
 
 test(
   'removal - cancels a running task for those who wait, and frees the id of a cancelled task',
-  { tags: ['smoke'] },
+  { tags: ['quick'] },
   async () => {
     await using scene = await startRemovalScene('the log')
     const { queue, does } = scene

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 
 import { describe, expect, test } from 'vitest'
 import { RESULT_GRACE_MS } from '../../src/queues/ledger/outcomes/outcome.ts'
@@ -100,7 +100,7 @@ test.for([
   },
 )
 
-test('retention - a dead letter shows its new end', { tags: ['smoke'] }, async () => {
+test('retention - a dead letter shows its new end', { tags: ['quick'] }, async () => {
   await using scene = await startRemovalScene('the store')
   const tasks = await scene.fill('dead')
   await scene.does(scene.queue.configure({ deadLetterMs: 720 * HOUR_MS }))

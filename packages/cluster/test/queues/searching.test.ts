@@ -23,7 +23,7 @@ const maybe = <T>(...values: T[]) => fc.option(fc.constantFrom(...values), { nil
 
 test(
   'search - finds exactly the matching tasks, in order, wherever the folds have left them',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async () => {
     const moves = fc.array(
       fc.tuple(fc.constantFrom('add', 'add', 'add', 'fail', 'fail', 'succeed', 'cancel', 'fold'), fc.nat(11)),
@@ -92,7 +92,7 @@ test(
 
 test(
   'search - visits about as many tasks as the page has, and looks for a rare task in slices',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async () => {
     const { add, fold, searches, ledger } = bareMachine()
     const many = Array.from({ length: 3 * SLICE_ROWS }, (_, at): FrameItem => [0, { key: `k${at}` }])
@@ -180,7 +180,7 @@ test('failure groups - have counts and times, and their filter chooses exactly t
 
 test.for([MAX_CANDIDATES - 2, MAX_CANDIDATES + 1])(
   'backlog - ranks keys exactly beside %i others',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async count => {
     const { add, responder } = bareMachine()
     const keyed = (key: string, delayMs = 0): FrameItem => [0, { key, delayMs }]
@@ -251,7 +251,7 @@ test('events - yields the changes of a queue in order, and tells of a takeover',
 
 test.for([FEED_LENGTH, FEED_LENGTH + 1])(
   'events - a reader that is %i changes behind',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   count => {
     const { add, machine } = bareMachine()
     const from = machine.feeds.open({ queue: 'q' }).read(undefined)

@@ -51,7 +51,7 @@ function open() {
   }
 }
 
-test('sharing - a long queue, a later queue and a later job each get their part', { tags: ['slow'] }, () => {
+test('sharing - a long queue, a later queue and a later job each get their part', { tags: ['ci'] }, () => {
   const { driver, settle, add, run } = open()
   settle(driver.link('w', { slots: 4, runsQueues: true }))
   add('early', 2_000)

@@ -79,7 +79,7 @@ test('label - keeps ids and keys exactly', () => {
   expect(ranges).toEqual([...new Set(ids.map(rangeFingerprint))])
 })
 
-test('index of shelves - adds many at once like one by one', { tags: ['slow'] }, () => {
+test('index of shelves - adds many at once like one by one', { tags: ['ci'] }, () => {
   const source = seededRandom(2)
   const [single, bulk] = [new ShelfIndex(), new ShelfIndex()]
   const fingerprints = Array.from({ length: 3_000 }, (_, at) => orderFingerprint(queue, `order-${at}`))
@@ -105,7 +105,7 @@ test('index of shelves - adds many at once like one by one', { tags: ['slow'] },
   expect(contentOf(bulk)).toEqual(contentOf(single))
 })
 
-test('index of shelves - agrees with a sorted list', { tags: ['slow'] }, () => {
+test('index of shelves - agrees with a sorted list', { tags: ['ci'] }, () => {
   const source = seededRandom(1)
   const pick = (max: number): number => between(() => source.float(), 0, max)
   const priorityOf = (shelf: Row): number => shelf % 2

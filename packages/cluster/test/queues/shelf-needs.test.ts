@@ -16,7 +16,7 @@ function readyNeedOf({ ledger: { tasks } }: ShelfMachine, id: TaskId): unknown {
 }
 
 describe('shelves - a task that a running attempt waits for', () => {
-  test.for([500, 999])('may start before the backlog, as number %i', { tags: ['slow'] }, at => {
+  test.for([500, 999])('may start before the backlog, as number %i', { tags: ['ci'] }, at => {
     const world = new ShelfMachine()
     const id = world.add(1_000)[at]!
     expect(settledNeeds(world, id)).toEqual([readyNeedOf(world, id)])

@@ -1,7 +1,7 @@
-// @module-tag slow
+// @module-tag ci
 
 import { expect, test } from 'vitest'
-import { seeds } from '../support/queues/scenarios.ts'
+import { seeds } from '../../../../test/support/seeds.ts'
 import { killShelverAtStep, simulateShelves } from '../support/queues/shelf-scenarios.ts'
 
 test.for(seeds(3))('simulation of shelves - keeps the guarantees under faults, seed %i', async seed => {

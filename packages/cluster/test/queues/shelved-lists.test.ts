@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 
 import { expect, test } from 'vitest'
 import { LOAN_MS } from '../../src/queues/ledger/fold.ts'
@@ -64,7 +64,7 @@ test('shelved tasks - get the same answers as before they have left the ledger',
 
 test.for(['oldest', 'newest'] as const)(
   'shelved tasks - appear once in a list while they move: %s first',
-  { tags: ['thorough'] },
+  { tags: ['full'] },
   async order => {
     await using scene = await startShelvedScene()
     const { world, queue, does } = scene
@@ -90,7 +90,7 @@ test.for(['oldest', 'newest'] as const)(
 
 test(
   'shelved tasks - cost a dashboard few reads at first, and none when it polls',
-  { tags: ['thorough'] },
+  { tags: ['full'] },
   async () => {
     await using scene = await startShelvedScene()
     const { queue, does, producer } = scene

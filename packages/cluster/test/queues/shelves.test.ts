@@ -1,13 +1,13 @@
-// @module-tag slow
+// @module-tag ci
 
 import { seededRandom } from '@conclave/testing'
 import { describe, expect, test } from 'vitest'
+import { seeds } from '../../../../test/support/seeds.ts'
 import { LOAN_MS } from '../../src/queues/ledger/fold.ts'
 import { MAX_VARIANTS } from '../../src/queues/model/limits.ts'
 import type { TaskPlacing } from '../../src/base/tasks/step-request.ts'
 import type { TaskId } from '../../src/base/tasks/task-id.ts'
 import { KIND } from '../support/queues/bare-machine.ts'
-import { seeds } from '../support/queues/scenarios.ts'
 import { ShelfMachine, SMALL_SHELVES } from '../support/queues/shelf-machine.ts'
 import { between, choose } from '../support/seeds.ts'
 
@@ -23,7 +23,7 @@ describe('shelves - a backlog', () => {
     expect([world.ledgerBytes, world.objects.size]).toEqual([SMALL_SHELVES.frontBytes + 200, 16])
   })
 
-  test('runs in order, and each task leaves and returns once', { tags: ['smoke'] }, () => {
+  test('runs in order, and each task leaves and returns once', { tags: ['quick'] }, () => {
     const world = new ShelfMachine()
     const ids = world.add(3_000)
     expect(world.ledgerBytes).toBeLessThan(BOUND)
@@ -295,7 +295,7 @@ describe('shelves - time', () => {
 })
 
 describe('shelves - trouble', () => {
-  test('recent tasks go on while the store is down, except within an order key', { tags: ['smoke'] }, () => {
+  test('recent tasks go on while the store is down, except within an order key', { tags: ['quick'] }, () => {
     const world = new ShelfMachine()
     const old = [...world.add(500), ...world.add(500, () => ({ orderKey: 'a' }))]
     world.isPrompt = false
@@ -337,72 +337,75 @@ describe('shelves - trouble', () => {
   })
 })
 
-test.for(seeds(6, 5))('shelves - every task ends, and order keys keep their order, seed %i', seed => {
-  const source = seededRandom(seed)
-  const random = (): number => source.float()
-  const world = new ShelfMachine()
-  world.isPrompt = false
-  world.configure({ deadLetterMs: 0, keyConcurrency: choose(random, [null, 1, 3]) })
-  const keys = choose(random, [1, 3, 30, 500])
-  const kinds = [KIND, { ...KIND, task: 'other' }, { ...KIND, priority: 1 }].map(kind => ({
-    ...kind,
-    attempts: 1_000,
-  }))
-  const placings = (): (TaskPlacing | undefined)[] => {
-    const [key, delayMs] = [`key ${between(random, 1, keys)}`, choose(random, [100, 70_000, HOUR_MS])]
-    return [
-      undefined,
-      { key },
-      { orderKey: key },
-      { orderKey: key, key: 'k' },
-      { delayMs },
-      { orderKey: key, delayMs },
-    ]
-  }
-  const live = new Map<TaskId, string | undefined>()
-  let runs: NonNullable<ReturnType<ShelfMachine['start']>>[] = []
-  const start = (): boolean => {
-    const run = world.start(between(random, 0, 2))
-    if (run === undefined) return false
-    const key = live.get(run.id)
-    expect(
-      key === undefined ? live.has(run.id) : [...live].find(([, own]) => own === key)![0] === run.id,
-    ).toBe(true)
-    return runs.push(run) > 0
-  }
-  const end = (how: 'succeeded' | 'failed'): void => {
-    const [run] = runs.splice(between(random, 0, runs.length - 1), 1)
-    run?.end(how)
-    if (run !== undefined && how === 'succeeded') live.delete(run.id)
-  }
-  for (let step = 0; step < 600; step++) {
-    const choice = random()
-    if (choice < 0.08) {
-      const [shape, count] = [between(random, 0, 7), between(random, 1, 80)]
-      const own = Array.from({ length: count }, () =>
-        shape < 6 ? placings()[shape] : choose(random, placings()),
-      )
-      const ids = world.add(count, at => own[at], choose(random, kinds))
-      for (const [at, id] of ids.entries()) live.set(id, own[at]?.orderKey)
-    } else if (choice < 0.3) for (let count = 0; count < 5; count++) start()
-    else if (choice < 0.55)
-      for (let count = 0; count < 5; count++) end(random() < 0.1 ? 'failed' : 'succeeded')
-    else if (choice < 0.9) {
-      if (world.requests.length > 0) world.answer(between(random, 0, world.requests.length - 1))
-    } else if (choice < 0.96) world.pass(choose(random, [100, 40_000]))
-    else if (choice < 0.99) world.setStore({ isDown: random() < 0.3 })
-    else {
-      runs = []
-      world.takeOver()
+test.for(seeds(3, [5, 6, 7, 8, 9, 10]))(
+  'shelves - every task ends, and order keys keep their order, seed %i',
+  seed => {
+    const source = seededRandom(seed)
+    const random = (): number => source.float()
+    const world = new ShelfMachine()
+    world.isPrompt = false
+    world.configure({ deadLetterMs: 0, keyConcurrency: choose(random, [null, 1, 3]) })
+    const keys = choose(random, [1, 3, 30, 500])
+    const kinds = [KIND, { ...KIND, task: 'other' }, { ...KIND, priority: 1 }].map(kind => ({
+      ...kind,
+      attempts: 1_000,
+    }))
+    const placings = (): (TaskPlacing | undefined)[] => {
+      const [key, delayMs] = [`key ${between(random, 1, keys)}`, choose(random, [100, 70_000, HOUR_MS])]
+      return [
+        undefined,
+        { key },
+        { orderKey: key },
+        { orderKey: key, key: 'k' },
+        { delayMs },
+        { orderKey: key, delayMs },
+      ]
     }
-    if (step % 10 === 0) world.machine.validate()
-  }
-  expect(world.counts.writes).toBeGreaterThan(0)
-  world.isPrompt = true
-  world.setStore({})
-  for (let hours = 0; hours < 5; hours++) {
-    while (start() || runs.length > 0) end('succeeded')
-    world.pass(HOUR_MS)
-  }
-  expect([[...live], world.ledger.tasks.count]).toEqual([[], 0])
-})
+    const live = new Map<TaskId, string | undefined>()
+    let runs: NonNullable<ReturnType<ShelfMachine['start']>>[] = []
+    const start = (): boolean => {
+      const run = world.start(between(random, 0, 2))
+      if (run === undefined) return false
+      const key = live.get(run.id)
+      expect(
+        key === undefined ? live.has(run.id) : [...live].find(([, own]) => own === key)![0] === run.id,
+      ).toBe(true)
+      return runs.push(run) > 0
+    }
+    const end = (how: 'succeeded' | 'failed'): void => {
+      const [run] = runs.splice(between(random, 0, runs.length - 1), 1)
+      run?.end(how)
+      if (run !== undefined && how === 'succeeded') live.delete(run.id)
+    }
+    for (let step = 0; step < 600; step++) {
+      const choice = random()
+      if (choice < 0.08) {
+        const [shape, count] = [between(random, 0, 7), between(random, 1, 80)]
+        const own = Array.from({ length: count }, () =>
+          shape < 6 ? placings()[shape] : choose(random, placings()),
+        )
+        const ids = world.add(count, at => own[at], choose(random, kinds))
+        for (const [at, id] of ids.entries()) live.set(id, own[at]?.orderKey)
+      } else if (choice < 0.3) for (let count = 0; count < 5; count++) start()
+      else if (choice < 0.55)
+        for (let count = 0; count < 5; count++) end(random() < 0.1 ? 'failed' : 'succeeded')
+      else if (choice < 0.9) {
+        if (world.requests.length > 0) world.answer(between(random, 0, world.requests.length - 1))
+      } else if (choice < 0.96) world.pass(choose(random, [100, 40_000]))
+      else if (choice < 0.99) world.setStore({ isDown: random() < 0.3 })
+      else {
+        runs = []
+        world.takeOver()
+      }
+      if (step % 10 === 0) world.machine.validate()
+    }
+    expect(world.counts.writes).toBeGreaterThan(0)
+    world.isPrompt = true
+    world.setStore({})
+    for (let hours = 0; hours < 5; hours++) {
+      while (start() || runs.length > 0) end('succeeded')
+      world.pass(HOUR_MS)
+    }
+    expect([[...live], world.ledger.tasks.count]).toEqual([[], 0])
+  },
+)

@@ -23,7 +23,7 @@ async function folded(world: QueueWorld) {
 
 test(
   'fold - stores a manifest of several parts, and the next leader removes them',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async () => {
     await using world = await start()
     const parts = async (): Promise<string[]> =>
@@ -61,7 +61,7 @@ test('fold - merges the pages of which most tasks have ended', async () => {
 
 test(
   'largest task - fits into a commit and a page, with the longest keys and a full journal',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async () => {
     await using world = await start()
     const queue = world.producers[0]!.queue()
@@ -97,7 +97,7 @@ const CASES = [
 
 test.for(CASES)(
   '%s that %s - is named, and the leader changes nothing',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async ([znode, damage]) => {
     await using world = await start()
     const { zk, layout, producers } = world

@@ -18,7 +18,7 @@ function startAll(scene: ShelfMachine) {
 
 test(
   'usable slots - equal the tasks that a worker with endless slots gets, in random histories',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   () => {
     forEachSeed(random => {
       const scene = new ShelfMachine()
@@ -74,7 +74,7 @@ test.for<[string, QueueChanges, (at: number) => TaskPlacing | undefined, number]
   ['a later time', {}, () => ({ delayMs: 3_600_000 }), 0],
 ])(
   'usable slots - a backlog in the store with %s needs no worker and no read',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   ([, changes, placing, slots]) => {
     const scene = new ShelfMachine()
     scene.configure(changes)
@@ -110,7 +110,7 @@ test('usable slots - each key beyond the counted ones stands for one slot', () =
 
 test(
   'usable slots - the order keys in the store beyond the counted ones are estimated',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   () => {
     const scene = new ShelfMachine()
     const count = MAX_COUNTED_KEYS + 1_000

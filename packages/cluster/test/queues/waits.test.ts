@@ -66,7 +66,7 @@ async function startHeld(
 describe('the wait after a RetryLaterError', () => {
   test.for(['endWaits', 'runNow', 'runAllNow'] as const)(
     'shows its end, and %s ends it for good',
-    { tags: ['slow'] },
+    { tags: ['ci'] },
     how =>
       withApplications(async scene => {
         const { queue, asking, takeOver, untilMs } = await startHeld(scene, 'queue')

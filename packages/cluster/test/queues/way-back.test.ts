@@ -75,7 +75,7 @@ test('way back - tasks of a mixed kind keep their options and states, and runnin
   expect(ledger.catalogue.queue('q').rememberedKeys).toBe(0)
 })
 
-test('way back - names the tasks beyond the kinds that 0.3.0 can have', { tags: ['slow'] }, () => {
+test('way back - names the tasks beyond the kinds that 0.3.0 can have', { tags: ['ci'] }, () => {
   const rig = bareMachine()
   const ids = addPriorities(rig, MAX_KINDS + 1)
   rig.machine.oldNodes = OLD
@@ -128,7 +128,7 @@ test.each([
   expect(rig.lines.some(line => line.startsWith('["put"'))).toBe(oldNodes !== OLD)
 })
 
-test('way back - loses nothing if the leader dies at any of its writes', { tags: ['slow'] }, async () => {
+test('way back - loses nothing if the leader dies at any of its writes', { tags: ['ci'] }, async () => {
   for (let [fatal, hasDied] = [0, true]; hasDied; fatal++) {
     await using world = await QueueWorld.start()
     const queue = (await world.addProducer()).queue()

@@ -49,7 +49,7 @@ async function finishJobs({ layout }: SimulatedCoordination, { zk }: SimulatedCl
 
 test(
   'scheduler - each time runs once, although leaders die, and one is deposed while it sleeps',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async () => {
     await using coordination = await SimulatedCoordination.start()
     const client = await coordination.connect()

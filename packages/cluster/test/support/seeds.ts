@@ -1,13 +1,10 @@
 import { messageOf } from '@conclave/core'
 import { seededRandom } from '@conclave/testing'
-
-/** `npm run test:faults` sets other seeds. */
-const FIRST_SEED = Number(process.env['CONCLAVE_SEED'] ?? 0)
+import { seeds } from '../../../../test/support/seeds.ts'
 
 /** Calls `run` with the random numbers of each seed. An error names its seed. */
 export function forEachSeed(run: (random: () => number) => void, count = 100): void {
-  const seeds = Number(process.env['CONCLAVE_SEEDS'] ?? count)
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + seeds; seed++) {
+  for (const seed of seeds(count)) {
     const random = seededRandom(seed)
     try {
       run(() => random.float())

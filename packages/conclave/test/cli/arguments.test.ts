@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -254,7 +254,7 @@ const commands = commandsBelow(makeProgram())
   // Shells call this command with incomplete arguments.
   .filter(({ name }) => name !== 'conclave complete')
 
-const tagsOf = (name: string) => (['conclave up', 'conclave queues add'].includes(name) ? ['smoke'] : [])
+const tagsOf = (name: string) => (['conclave up', 'conclave queues add'].includes(name) ? ['quick'] : [])
 
 for (const { name, command } of commands)
   test(`arguments - '${name}' refuses every wrong one in one line`, { tags: tagsOf(name) }, async () => {

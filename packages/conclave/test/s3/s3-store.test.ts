@@ -88,7 +88,7 @@ test('S3 - an upload is one plain request, whose signature covers its content', 
   expect(getEventListeners(signal, 'abort')).toEqual([])
 })
 
-test('S3 - throttling and errors of the server are retried', { tags: ['slow'] }, async () => {
+test('S3 - throttling and errors of the server are retried', { tags: ['ci'] }, async () => {
   const { store, requests } = await storeWith([
     refusal(503, 'SlowDown'),
     refusal(500, 'InternalError'),
@@ -244,7 +244,7 @@ test.for<[string, Record<string, string>, string?]>([
   ],
 ])(
   'S3 - names the source of credentials that fails: %s',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async ([problem, variables, profiles = '#']) => {
     await using folder = temporaryFolder()
     const denial =

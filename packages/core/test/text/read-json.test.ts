@@ -13,7 +13,7 @@ function isParsable(text: string) {
   }
 }
 
-test('JSON text - reads whatever JSON.stringify writes', { tags: ['slow'] }, () =>
+test('JSON text - reads whatever JSON.stringify writes', { tags: ['ci'] }, () =>
   fc.assert(
     fc.property(fc.jsonValue({ stringUnit: 'binary' }), fc.nat(2), (value, space) => {
       const text = JSON.stringify(value, undefined, space)
@@ -23,7 +23,7 @@ test('JSON text - reads whatever JSON.stringify writes', { tags: ['slow'] }, () 
   ),
 )
 
-test('JSON text - agrees with JSON.parse about the syntax of damaged texts', { tags: ['slow'] }, () =>
+test('JSON text - agrees with JSON.parse about the syntax of damaged texts', { tags: ['ci'] }, () =>
   fc.assert(
     fc.property(
       fc.json(),
@@ -102,7 +102,7 @@ test('JSON text - takes nesting up to the limit', () => {
   )
 })
 
-test('JSON text - takes a string with millions of escapes', { tags: ['slow'] }, () => {
+test('JSON text - takes a string with millions of escapes', { tags: ['ci'] }, () => {
   expect(parseJsonText(`"${'a\\n'.repeat(2_000_000)}"`, 'a.json')).toHaveLength(4_000_000)
 })
 

@@ -28,7 +28,7 @@ async function linesOf(...args: Parameters<typeof readLines>) {
 
 test.each(Object.entries(ENCODINGS))(
   'text - %s gives the same lines with any line end and any cuts',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   (_, encode) =>
     fc.assert(
       fc.asyncProperty(

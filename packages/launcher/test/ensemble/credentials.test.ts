@@ -114,7 +114,7 @@ test("renewal - keeps the password and the client's subject, and works with the 
 
 test(
   'renewal - changes the authority in three steps, each of which works with the one before',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async () => {
     init()
     const authority = createAuthority('company', nowMs)

@@ -36,7 +36,7 @@ function serverIn(path: string) {
 describe.skipIf(process.platform !== 'linux')('a server that this process has launched', () => {
   test.each(['runs', 'has just crashed'])(
     'leaves no lock if it is killed while it %s',
-    { tags: ['slow'] },
+    { tags: ['ci'] },
     async state => {
       await using folder = temporaryFolder()
       await using server = serverIn(folder.path)

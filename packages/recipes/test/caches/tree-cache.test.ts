@@ -60,7 +60,7 @@ async function changeSomething(zk: ZooKeeper, random: Random, value: number): Pr
 describe.each(['recursive watch', 'one-shot watches'])('tree cache with %s', kind => {
   test.each(Array.from({ length: 8 }, (_, seed) => seed))(
     'faults - in the end the copy equals the tree, and the events add up to it (seed %d)',
-    { tags: ['slow'] },
+    { tags: ['ci'] },
     async seed => {
       await using simulated = await SimulatedServer.start({ seed })
       const { clock, connectString } = simulated

@@ -78,7 +78,7 @@ describe('config - history', () => {
     ])
   })
 
-  test('limits - 100 versions, and 4 MB', { tags: ['slow'] }, async () => {
+  test('limits - 100 versions, and 4 MB', { tags: ['ci'] }, async () => {
     for (let i = 0; i < 105; i++) await motd.set(`${i}`)
     expect(await values()).toEqual(Array.from({ length: 100 }, (_, i) => `${104 - i}`))
     for (const letter of ['a', 'b', 'c', 'd', 'e']) await motd.set(letter.repeat(1_000_000))

@@ -28,7 +28,7 @@ const level = fc.record({
 
 test(
   'property - an update of one field, at any depth, changes no other character',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async () => {
     const levels = fc.array(level, { minLength: 1, maxLength: 4 })
     await fc.assert(

@@ -165,7 +165,7 @@ describe('config - values', () => {
 
   test(
     'near 1 MB - a value is stored and replaced, and a larger one is refused',
-    { tags: ['slow'] },
+    { tags: ['ci'] },
     async () => {
       const large = new Config<string>(zk, 'large')
       await large.set('a'.repeat(1_047_000))

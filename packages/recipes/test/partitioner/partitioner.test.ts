@@ -122,7 +122,7 @@ describe('partitioner', () => {
 
   test.each([1, 2, 3])(
     'members are frozen, late or cut off - never two owners, and in the end one (seed %d)',
-    { tags: ['slow'] },
+    { tags: ['ci'] },
     async seed => {
       for (let i = 0; i < 3; i++) await join()
       await simulated.clock.advance(2_000)

@@ -96,7 +96,7 @@ const KINDS: Record<string, SimulatedRule> = {
 describe.each(Object.entries(KINDS))('queue of a %s', (_, kind) => {
   test(
     'interleavings - never two holders, tokens only grow, and in the end there is a holder',
-    { tags: ['slow'] },
+    { tags: ['ci'] },
     () => {
       // The counter wraps around after 2^31 - 1.
       const firstSequence = fc.constantFrom(0, 2 ** 31 - 3)

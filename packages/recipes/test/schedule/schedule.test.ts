@@ -69,7 +69,7 @@ describe('schedule', () => {
     expect(simulated.clock.timers).toBe(0)
   })
 
-  test('several processes - each time runs once', { tags: ['slow'] }, async () => {
+  test('several processes - each time runs once', { tags: ['ci'] }, async () => {
     const first = Math.floor(simulated.clock.wallMs() / MINUTE_MS) + 1
     await join()
     await join()
@@ -81,7 +81,7 @@ describe('schedule', () => {
 
   test(
     'new times - their past times do not count as missed, but later ones do',
-    { tags: ['slow'] },
+    { tags: ['ci'] },
     async () => {
       const startMs = simulated.clock.wallMs()
       const every10From = minute => ({
@@ -114,7 +114,7 @@ describe('schedule', () => {
     },
   )
 
-  test('the holder is cut off between two times - another process goes on', { tags: ['slow'] }, async () => {
+  test('the holder is cut off between two times - another process goes on', { tags: ['ci'] }, async () => {
     await join()
     await join()
     await simulated.clock.advance(MINUTE_MS)
@@ -164,7 +164,7 @@ describe('schedule', () => {
 
   test.each([1, 2, 3])(
     'processes are frozen, late or cut off - no time runs twice, and no two runs hold a lease (seed %d)',
-    { tags: ['slow'] },
+    { tags: ['ci'] },
     async seed => {
       const leases: Lease[] = []
       const held = (): number => leases.filter(lease => lease.isHeld()).length

@@ -13,7 +13,7 @@ function from(served: Served, address: string) {
 
 test(
   'consul agent - each host sees only its own services and checks, through any process',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async () => {
     const serve = await consulFixture()
     const [a, b] = [await serve(), await serve()]

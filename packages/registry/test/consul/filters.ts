@@ -11,7 +11,7 @@ export const FILTERED_SERVICES = [
   { Name: 'shop', ID: 'c', Port: 82, EnableTagOverride: true },
 ]
 
-/** Filters of `health/service/shop`, and the ids that they select. A long test asks Consul the same. */
+/** Filters of `health/service/shop`, and the ids that they select. A system test asks Consul the same. */
 export const FILTERS: readonly (readonly [filter: string, ids: string])[] = [
   ['Service.Service == "shop"', 'abc'],
   ['Service.Service == SHOP', ''],

@@ -34,7 +34,7 @@ test('consul keys - a value may have 512 KiB', async () => {
 
 test(
   'consul keys - concurrent increments with cas through two processes lose nothing',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async () => {
     const both = await twoProcesses()
     await both[0].put('kv/n', '0')

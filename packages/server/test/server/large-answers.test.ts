@@ -35,7 +35,7 @@ async function commandBody(name: string, facts: ServerFacts): Promise<AsyncItera
 
 test(
   'four-letter words and commands - long answers are created in small slices, and other clients are served between them',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async () => {
     const facts = crowd()
     const words = ['dump', 'wchc', 'wchp']

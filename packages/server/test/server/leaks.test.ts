@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 
 import { nodeNetwork, nodePlatform, silentLogger } from '@conclave/core'
 import {

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -341,7 +341,7 @@ test('sessions - 150,000 can expire at once while other clients are served', asy
 
 test(
   'setWatches - reveals no changes of a znode that the client may not read',
-  { tags: ['smoke'] },
+  { tags: ['quick'] },
   async () => {
     await using running = await startServer()
     await using owner = await RawSession.connect(running.server.endpoint)

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 
 import { nodeDisk, nodePlatform, type Disk } from '@conclave/core'
 import { closeSession, create, exists, getData, OpCode, OPEN_ACL, ping, setData } from '@conclave/protocol'

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 
 import { nodeDisk, type Disk } from '@conclave/core'
 import {

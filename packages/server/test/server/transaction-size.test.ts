@@ -65,7 +65,7 @@ test('transaction size - a transaction with too large access lists is refused an
 
 test(
   'transaction size - the largest multi is accepted, even with the creator in each access list',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async () => {
     await using running = await startServer()
     await using session = await RawSession.connect(running.server.endpoint)
@@ -83,7 +83,7 @@ function namesIn({ paths = [], path, changes = [] }: LoggedChange): string[] {
   return [...paths, ...(path === undefined ? [] : [path]), ...changes.flatMap(namesIn)]
 }
 
-test('transaction size - a session with very many ephemeral znodes can end', { tags: ['slow'] }, async () => {
+test('transaction size - a session with very many ephemeral znodes can end', { tags: ['ci'] }, async () => {
   await using running = await startServer()
   await using session = await RawSession.connect(running.server.endpoint)
   // Each character takes three bytes in UTF-8.

@@ -8,7 +8,7 @@ const length = fc.oneof(
   fc.integer({ min: MAX_BLOCK_BYTES - 20, max: MAX_BLOCK_BYTES + 20 }),
 )
 
-test('data memory - data stay intact until they are freed', { tags: ['slow'] }, () => {
+test('data memory - data stay intact until they are freed', { tags: ['ci'] }, () => {
   const step = fc.record({ length, fill: fc.integer({ min: 1, max: 255 }), givesBack: fc.nat(10_000) })
   fc.assert(
     fc.property(fc.array(step, { minLength: 100, maxLength: 600 }), fc.nat(3), (steps, stored) => {
@@ -36,7 +36,7 @@ test('data memory - a large value holds only its own memory', () => {
   expect((stored as Buffer).buffer.byteLength).toBe(MAX_BLOCK_BYTES + 1)
 })
 
-test('data memory - freed memory is reused for data of another length', { tags: ['slow'] }, () => {
+test('data memory - freed memory is reused for data of another length', { tags: ['ci'] }, () => {
   const memory = new DataMemory()
   for (let round = 0; round < 200; round++) {
     const data = Buffer.alloc(1 + ((round * 37) % MAX_BLOCK_BYTES), round)

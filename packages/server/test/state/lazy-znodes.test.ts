@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 
 import { JuteReader, JuteWriter, OPEN_ACL, OpCode, ProtocolError, type Txn } from '@conclave/protocol'
 import { SimulatedDisk } from '@conclave/testing'

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 
 import { nodePlatform, silentLogger, type Random } from '@conclave/core'
 import { Readable } from 'node:stream'
@@ -82,7 +82,7 @@ for (const [seed, form] of [
 ] as const)
   test(
     `crash - at any moment, what was acknowledged is there and no transaction by halves (seed ${seed}, snapshots ${form})`,
-    { tags: seed === 1 ? ['smoke'] : [] },
+    { tags: seed === 1 ? ['quick'] : [] },
     async () => {
       const { crashes: found, states } = await crashes(seed, form)
       expect(found.length).toBeGreaterThan(80)
@@ -114,7 +114,7 @@ test('crash - a recovered server can crash and recover again', async () => {
 
 test(
   'crash - unsynced records of a killed server are synced before they are served',
-  { tags: ['smoke'] },
+  { tags: ['quick'] },
   async () => {
     const random = seededRandom(11)
     const killed: SimulatedDisk[] = []

@@ -119,7 +119,7 @@ describe('lock file', () => {
 
   test(
     'lock file - one of several simultaneous starts gets an abandoned folder',
-    { tags: ['slow'] },
+    { tags: ['ci'] },
     async () => {
       await fc.assert(
         fc.asyncProperty(fc.infiniteStream(fc.nat(5)), async stream => {

@@ -68,7 +68,7 @@ class HeldDisk extends SimulatedDisk {
   }
 }
 
-test('next log - filling never overwrites records of a log that is in use', { tags: ['slow'] }, async () => {
+test('next log - filling never overwrites records of a log that is in use', { tags: ['ci'] }, async () => {
   let heldBack = 0
   for (let count = 1; count < 20; count++) {
     const disk = new HeldDisk()
@@ -110,7 +110,7 @@ function batchOf(bytes: number): Buffer {
   return record
 }
 
-test('next log - with small batches, no log exceeds its filled size', { tags: ['slow'] }, async () => {
+test('next log - with small batches, no log exceeds its filled size', { tags: ['ci'] }, async () => {
   for (const batchBytes of [300, 4_000]) {
     const log = await largeLog(new SimulatedDisk())
     let ended = 0

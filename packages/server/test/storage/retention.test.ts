@@ -80,38 +80,34 @@ test('retention - a reader of several logs can finish until the next purge', asy
   expect((await folder.logs()).length).toBeLessThan(before.length * 2)
 })
 
-test(
-  'retention - readers of a renamed file can finish until the next purge',
-  { tags: ['slow'] },
-  async () => {
-    const server = await ScriptedServer.start()
-    const { disk, folder } = server
-    const retention = retentionOf(server, 1)
-    await takeSnapshots(server, 1, 'x'.repeat(10 << 20))
-    await takeSnapshots(server, 1)
-    const [log] = await folder.logs()
-    const contents = disk.bytes(log!.path)
-    const reader = await disk.open(log!.path, 'existing')
-    await retention.purge()
-    expect(await folder.logs()).toHaveLength(1)
-    const read = Buffer.alloc(contents.length)
-    await reader.read(read, 0)
-    expect(read.equals(contents)).toBe(true)
+test('retention - readers of a renamed file can finish until the next purge', { tags: ['ci'] }, async () => {
+  const server = await ScriptedServer.start()
+  const { disk, folder } = server
+  const retention = retentionOf(server, 1)
+  await takeSnapshots(server, 1, 'x'.repeat(10 << 20))
+  await takeSnapshots(server, 1)
+  const [log] = await folder.logs()
+  const contents = disk.bytes(log!.path)
+  const reader = await disk.open(log!.path, 'existing')
+  await retention.purge()
+  expect(await folder.logs()).toHaveLength(1)
+  const read = Buffer.alloc(contents.length)
+  await reader.read(read, 0)
+  expect(read.equals(contents)).toBe(true)
 
-    const sizes: number[] = []
-    disk.onOperation = operation => {
-      if (operation !== `truncate ${asidePath(log!)}`) return
-      void reader.sizeBytes().then(bytes => sizes.push(bytes))
-    }
-    await takeSnapshots(server, 1)
-    await retention.purge()
-    expect(sizes).toEqual([contents.length - (4 << 20), contents.length - (8 << 20)])
-    const aside = (await namesOf(server)).filter(name => name.startsWith('tmp.'))
-    expect(aside).toEqual(['tmp.log', 'tmp.removed.log.2', 'tmp.removed.snapshot.2'])
-  },
-)
+  const sizes: number[] = []
+  disk.onOperation = operation => {
+    if (operation !== `truncate ${asidePath(log!)}`) return
+    void reader.sizeBytes().then(bytes => sizes.push(bytes))
+  }
+  await takeSnapshots(server, 1)
+  await retention.purge()
+  expect(sizes).toEqual([contents.length - (4 << 20), contents.length - (8 << 20)])
+  const aside = (await namesOf(server)).filter(name => name.startsWith('tmp.'))
+  expect(aside).toEqual(['tmp.log', 'tmp.removed.log.2', 'tmp.removed.snapshot.2'])
+})
 
-test('retention - close removes renamed files at once, without the pause', { tags: ['slow'] }, async () => {
+test('retention - close removes renamed files at once, without the pause', { tags: ['ci'] }, async () => {
   const server = await ScriptedServer.start()
   const stopped = { ...nodePlatform.clock, setTimer: () => ({ cancel: () => {} }) }
   const retention = new Retention(server.folder, 1, stopped)
@@ -156,7 +152,7 @@ test('retention - a file stays unchanged until its readers release it', async ()
 
 test(
   'retention - a failed removal is tried again, and a file that others removed is ignored',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async () => {
     const server = await ScriptedServer.start()
     const { disk, folder } = server

@@ -86,7 +86,7 @@ test.each([
   expect(() => decode(Uint8Array.from(block))).toThrow(ProtocolError)
 })
 
-test('snappy - invalid blocks are refused', { tags: ['slow'] }, () => {
+test('snappy - invalid blocks are refused', { tags: ['ci'] }, () => {
   const damaged = fc
     .tuple(
       repetitive.map(encode),

@@ -53,7 +53,7 @@ test.each(FORMS)('snapshot - can be read back (%s)', async form => {
 
 test.each(FORMS.flatMap(form => [[form, 'made'] as const, [form, 'read back'] as const]))(
   'snapshot - taken while the tree changes under it, the log makes good the difference (%s, %s)',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async (form, origin) => {
     let server = await ScriptedServer.start()
     for (let i = 0; i < 600; i++) server.create(`/old-${i}`, 'x'.repeat(1_000))
@@ -112,7 +112,7 @@ test('digest - is taken from the snapshot at a start, and stays correct after ch
 
 test.each(FORMS)(
   'snapshot - a damaged snapshot is skipped for the previous one (%s)',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async form => {
     const server = await ScriptedServer.start()
     server.create('/a')
@@ -138,7 +138,7 @@ test.each(FORMS)(
 
 test.each(FORMS)(
   'snapshot - a snapshot larger than the read window can be read back (%s)',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async form => {
     const server = await ScriptedServer.start()
     server.create('/large', 'x'.repeat(5 << 20))
@@ -199,7 +199,7 @@ beforeAll(async () => {
 
 test.each(FORMS)(
   'snapshot - any damaged file is read or reported as corrupt (%s)',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async form => {
     const bytes = whole.get(form)!
     const byte = fc.integer({ min: 0, max: bytes.length - 1 })
@@ -259,7 +259,7 @@ class SlowLogDisk extends SimulatedDisk {
 
 test(
   'snapshot - gets its final name only after the log contains all of its transactions',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async () => {
     const server = await ScriptedServer.start(new SlowLogDisk())
     for (let i = 0; i < 600; i++) server.create(`/old-${i}`, 'x'.repeat(1_000))
@@ -348,7 +348,7 @@ test('snapshot - a snapshot that is being read stays until it is released', asyn
 
 test(
   'snapshot - an exact snapshot needs no log, even if the tree changes meanwhile',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async () => {
     const server = await ScriptedServer.start()
     for (let i = 0; i < 600; i++) server.create(`/old-${i}`, 'x'.repeat(1_000))

@@ -48,7 +48,7 @@ async function recoveredZxid(snapshot: Buffer, log: Buffer): Promise<number> {
   return state.lastZxid
 }
 
-test('log - a log that is cut at any byte yields every complete record', { tags: ['slow'] }, async () => {
+test('log - a log that is cut at any byte yields every complete record', { tags: ['ci'] }, async () => {
   const { bytes, snapshot, ends } = await writtenLog()
   for (let length = 0; length <= bytes.length; length++) {
     const whole = ends.filter(end => end <= length).length
@@ -61,7 +61,7 @@ test('log - a log that is cut at any byte yields every complete record', { tags:
   }
 })
 
-test('log - damage in acknowledged records is refused with file and offset', { tags: ['slow'] }, async () => {
+test('log - damage in acknowledged records is refused with file and offset', { tags: ['ci'] }, async () => {
   const { bytes, snapshot, ends, lastBatch } = await writtenLog()
   for (let at = 16; at < bytes.length; at++) {
     const damaged = Buffer.from(bytes)

@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { assert } from '@conclave/core'
 import { findZooKeeper, TemporaryFolder, TestProcess } from '@conclave/testing'
-import { currentZooKeeper, debianHome } from '../../../../scripts/zookeeper.mjs'
+import { currentZooKeeper, debianZooKeeper } from '../../../../scripts/zookeeper.mjs'
 import { addressOf, CONCLAVE, Hosts } from '../../../cluster/support/hosts.ts'
 
 export const SERVERS = ['zk1', 'zk2', 'zk3'] as const
@@ -156,7 +156,7 @@ export class Machines implements AsyncDisposable {
 
 /** Commands that put Java and Debian's jars where the packages put them, so that the generated class path counts. */
 function installZooKeeper(): string {
-  const { java, classPath } = findZooKeeper({ ...process.env, CONCLAVE_ZOOKEEPER_HOME: debianHome })!
+  const { java, classPath } = findZooKeeper({ ...process.env, CONCLAVE_ZOOKEEPER_HOME: debianZooKeeper })!
   const jars = dirname(classPath.split(':').at(-1)!)
   assert(existsSync(join(jars, 'zookeeper.jar')), "this test needs Debian's packages of ZooKeeper")
   // The user `zookeeper` may not be able to enter the clone, in which `unpack-zookeeper.sh` has put Java.

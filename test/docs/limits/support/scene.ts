@@ -7,7 +7,7 @@ import { connectCluster } from 'conclave'
 import { expect } from 'vitest'
 
 export const MIB = 1024 * 1024
-/** `npm run test:limits` uses the real limits. Otherwise the queues have a small `maxBytes`. */
+/** `npm run test:stress -- limits` uses the real limits. Otherwise the queues have a small `maxBytes`. */
 export const IS_FULL_SIZE = process.env['CONCLAVE_FULL_SIZE'] !== undefined
 export const SCALE = IS_FULL_SIZE ? 1 : 1 / 32
 export const MAX_BYTES = SCALE * 256 * MIB

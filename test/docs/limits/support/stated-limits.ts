@@ -19,7 +19,7 @@ const refusal = (code: string, reason: string) => ({
 const PATIENT = { waitMs: 300_000 }
 const HASTY = { waitMs: 5_000 }
 
-/** These run in `npm run test:long`, too. */
+/** These run in `npm run test:full`, too. */
 export const SMALL_LIMITS: Cases = {
   async 'a value of 256 KiB on the servers'(scene) {
     const queue = scene.cluster.queue('q', PATIENT)
@@ -84,7 +84,7 @@ export const SMALL_LIMITS: Cases = {
   },
 }
 
-/** Only `npm run test:limits` runs these. A case with `inbox` in its name begins without a node. */
+/** Only `npm run test:stress -- limits` runs these. A case with `inbox` in its name begins without a node. */
 export const LARGE_LIMITS: Cases = {
   async '1,000 queues'(scene) {
     const { cluster } = scene

@@ -21,7 +21,7 @@ async function begin(world: HubWorld, runMs: number, options: { attempts?: numbe
 
 test.each([1, 3] as const)(
   'double runs - a task with one attempt runs once if the leader loses its result after a new link, on %i hubs',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   hubs =>
     withHub(
       async world => {
@@ -42,7 +42,7 @@ test.each([1, 3] as const)(
 
 test.each(['stop', 'crash'] as const)(
   'double runs - a keyed task stays with a worker that returns late after a %s of a hub with slow answers',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   end =>
     withHub(async world => {
       const { journal, first, task } = await begin(world, 60_000, { orderKey: 'key' })
@@ -70,7 +70,7 @@ test('double runs - a task that was aborted with WORKER_CUT_OFF runs again with 
 
 test(
   'double runs - a cancellation that reaches a hub before the registry keeps the key of an absent worker',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   () =>
     withHub(async world => {
       const { journal, first, second, task } = await begin(world, 60_000, { orderKey: 'key' })

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 
 import { expect, test } from 'vitest'
 import { withHub, type HubWorld } from '../../support/pauses/hub/hub-world.ts'

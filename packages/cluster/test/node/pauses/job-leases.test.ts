@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 
 import { once } from 'node:events'
 import { describe, expect, test } from 'vitest'

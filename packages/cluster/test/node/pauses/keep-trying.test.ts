@@ -16,7 +16,7 @@ async function deploy({ hub }: HubWorld, access: HubWorld['hub']['access']): Pro
 
 test.each([3_000, 100_000])(
   'refused connection - adds, handlers and sessions outlast a hub without secrets for %i ms',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   refusedMs =>
     withHub(async world => {
       const [app, good] = [await world.connect('app'), world.hub.access]
@@ -91,7 +91,7 @@ test.each([
   ['cluster', 20_000, { waitForRestart: false, outageMs: 30_000 }, ['connected']],
 ] as const)(
   'first connection - a %s whose hub is away for %i ms, with %o',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async (kind, awayMs, more, told) => {
     expect(await connectDuringRestart(kind, awayMs, more)).toEqual(told)
   },

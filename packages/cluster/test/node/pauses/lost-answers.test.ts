@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 
 import { deferred } from '@conclave/core'
 import { describe, expect, test } from 'vitest'

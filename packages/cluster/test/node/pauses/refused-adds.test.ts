@@ -7,7 +7,7 @@ const LASTING = { code: 'QUEUE_FULL', retryable: false, outcome: 'not-applied' }
 
 test(
   'hub - refuses a further queue or task name at once, and takes the adds behind it',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   () =>
     withHub(async world => {
       const app = await world.connect('app')

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 
 import { expect, test } from 'vitest'
 import { DAY_MS, layout, refusalOf } from '../../support/applications.ts'
@@ -211,7 +211,7 @@ test('restore - raises fencing tokens above those of the saved servers, and the 
 
 test(
   'restore - only the identity of a cluster saves and replaces it, and an open copy is named',
-  { tags: ['smoke'] },
+  { tags: ['quick'] },
   () =>
     withBackups(async ({ connect, backUp, restore }) => {
       const as = (user: string) =>

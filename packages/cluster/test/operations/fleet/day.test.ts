@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 
 import { readFileSync } from 'node:fs'
 import { env, stdout } from 'node:process'

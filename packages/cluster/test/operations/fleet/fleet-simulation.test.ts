@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 
 import { describe, expect, it } from 'vitest'
 import type { FleetTarget } from '../../../src/base/znodes/fleet-records.ts'

@@ -42,7 +42,7 @@ async function startAgent(world: HubWorld, handlers) {
 
 test(
   'scale - workers behind a hub follow tasks and jobs down to zero and back, and finish their tasks',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   () =>
     withHub(async world => {
       const producer = await world.connect('producer')

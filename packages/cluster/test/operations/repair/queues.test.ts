@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 /// <reference types="node" />
 import type { ZooKeeper } from '@conclave/client'
 import { expect, test } from 'vitest'
@@ -97,7 +97,7 @@ async function start() {
 
 test.for(Object.keys(HARMS))(
   'page that %s - is named, and all other tasks go on',
-  { tags: ['smoke'] },
+  { tags: ['quick'] },
   async harm => {
     await using scene = await start()
     const { world, paths, paged } = scene

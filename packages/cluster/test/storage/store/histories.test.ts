@@ -125,7 +125,7 @@ for (const [deed, act] of Object.entries(DEEDS)) {
 
   test.for(['original', 'copy'])(
     `histories - of a fresh copy and its original, the %s ${deed}, and the other idles`,
-    { tags: ['slow'] },
+    { tags: ['ci'] },
     async who => {
       await using original = await History.start()
       const copy = await original.copy()
@@ -141,7 +141,7 @@ for (const [deed, act] of Object.entries(DEEDS)) {
 
 test(
   'histories - three that start at once with equal tickets overwrite nothing',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async () => {
     await using original = await History.start()
     const copy = await original.copy()
@@ -160,7 +160,7 @@ test(
 
 test(
   'histories - at most one of two claims wins, however their requests overlap',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async () => {
     await using original = await History.start()
     const { scene } = original
@@ -245,7 +245,7 @@ test("histories - the producer of a copy without a leader keeps its value from t
 
 test(
   'histories - unused pages and values stay for their time across takeovers, and a snapshot restores whole',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async () => {
     await using cluster = await History.start(4 * SWEEP_MS)
     const { scene, control } = cluster

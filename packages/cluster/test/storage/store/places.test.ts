@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 // Where the objects of a cluster are, as an operator moves, copies and loses them.
 
 import { expect, test } from 'vitest'

@@ -136,7 +136,7 @@ test('store - a folder needs no client of S3', () => {
 
 test(
   'unused objects - the list keeps only the latest 100,000 entries of earlier terms',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   () => {
     const list = JSON.stringify(Array.from({ length: 100_001 }, (_, at) => [`${at}`, 0]))
     expect(new UnusedObjects(Buffer.from(list)).encode().toString('utf8', 0, 6)).toBe('[["1",')

@@ -32,7 +32,7 @@ test.each([
 
 test(
   'store - a node that sees another store gives up its candidacy until it finds the store',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async () => {
     await using scene = await StoreScene.start()
     const { zk, coordination } = scene

@@ -21,7 +21,7 @@ test.for([
   ['put delete', 'get', false],
 ] as const)(
   "store - with the faults '%s', and '%s' at a candidate, a leader resigns: %s",
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async ([own, theirs, resigns]) => {
     await using scene = await StoreScene.start(MEMORY_URL)
     const { zk, coordination } = scene

@@ -15,7 +15,7 @@ function keeperOf(scene: StoreScene): (elsewhere?: () => Promise<ValueReference>
 
 test(
   'stored values - go to the disks if the store answers too late, and then spare it for a while',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async () => {
     await using scene = await StoreScene.start(MEMORY_URL)
     const keep = keeperOf(scene)

@@ -34,7 +34,7 @@ test.for([
   ['original', 'copy'],
 ] as const)(
   'marks - a file that the %s has given up stays until the %s has, too',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async ([first, second]) => {
     await using pair = await startPair()
     await pair[first].removeJob()

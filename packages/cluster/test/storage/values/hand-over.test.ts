@@ -125,7 +125,7 @@ test('drain - the nodes of a machine hand over, and none goes to a drained host'
   expect((await scene.holders()).slice(1)).toEqual(['bc', 'bc', 'bc', 'bc'])
 })
 
-test('drain - waits while no other host can take a value', { tags: ['slow'] }, async () => {
+test('drain - waits while no other host can take a value', { tags: ['ci'] }, async () => {
   await using scene = await ValueScene.start('a')
   await scene.store('a', 'text')
   const { disk, values } = await scene.join('b')

@@ -21,7 +21,7 @@ function read(client: ValueClient, reference: ValueReference): { outcome?: strin
 
 test.each([0, 1, 2, 3])(
   'read - if the node dies before chunk %i, another one sends only the rest',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async chunk => {
     await using scene = await ValueScene.start('a', 'b')
     const reference = await scene.store('a', TEXT)

@@ -1,4 +1,5 @@
 import fc from 'fast-check'
+import { seeds } from '../../../../../test/support/seeds.ts'
 import { HISTORIES } from './histories.ts'
 import { MODES, play, type Mode } from './play.ts'
 import { MANY_SLOTS } from './slots.ts'
@@ -13,7 +14,7 @@ export const CASES = Object.keys(HISTORIES).flatMap(kind =>
 )
 
 /**
- * All modes get the same histories. Only a run with `CONCLAVE_SEED` shrinks a failing history. That takes minutes,
+ * All modes get the same histories. Only a run with `CONCLAVE_SHRINK=1` shrinks a failing history. That takes minutes,
  * and the test's timeout would hide the disagreement.
  */
 export async function checkModel(
@@ -21,14 +22,13 @@ export async function checkModel(
   seed: number,
   count: number,
 ): Promise<void> {
-  const { CONCLAVE_SEED = seed, CONCLAVE_SEEDS = count, CONCLAVE_NO_SHRINKING } = process.env
   await fc.assert(
     fc.asyncProperty(HISTORIES[kind]!, history => play(history, mode, slots)),
     {
-      seed: Number(CONCLAVE_SEED),
-      numRuns: Number(CONCLAVE_SEEDS),
+      seed,
+      numRuns: seeds(count).length,
       unbiased: true,
-      endOnFailure: process.env.CONCLAVE_SEED === undefined || CONCLAVE_NO_SHRINKING !== undefined,
+      endOnFailure: process.env.CONCLAVE_SHRINK === undefined,
     },
   )
 }

@@ -16,7 +16,8 @@ export interface Script {
 }
 
 export interface Story {
-  readonly tags?: string[]
+  /** Another story tells the same with a store. */
+  readonly isVariant?: boolean
   readonly title: string
   /** The processes to pause. */
   readonly cast: readonly string[]

@@ -306,7 +306,7 @@ function told(
 ): Story[] {
   return stores.map(hasStore => ({
     title: `${title}, ${hasStore ? 'with' : 'without'} a store`,
-    tags: !hasStore && stores.includes(true) ? ['thorough'] : [],
+    isVariant: !hasStore && stores.includes(true),
     cast,
     begin: async world => script(await startCluster(world, hasStore)),
   }))

@@ -1,10 +1,10 @@
 // Import this first. It replaces the threads of tasks, for which no virtual clock can wait.
-// Only long tests can use it: other tests share their modules, so an earlier file may have loaded the real one.
+// `vitest.config.ts` gives each test file with this import a process of its own.
 
 import { vi } from 'vitest'
 import { SHELF_LIMITS } from '../../../src/queues/shelf/shelf-limits.ts'
 
-// oxlint-disable-next-line vitest/no-restricted-vi-methods -- each long test has a process of its own
+// oxlint-disable-next-line vitest/no-restricted-vi-methods -- no other test file shares this process
 vi.mock('../../../src/run/thread-handle.ts', () => import('./virtual-thread.ts'))
 
 // A dozen tasks are a backlog for the store.

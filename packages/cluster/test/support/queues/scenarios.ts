@@ -14,12 +14,6 @@ const ROUNDS = 25
 /** With its other fields, the input is just below the largest input that the log takes. */
 const LARGE = 'x'.repeat(255 * 1024)
 
-/** `npm run test:faults` sets other seeds. */
-export function seeds(count: number, first = 0): number[] {
-  const { CONCLAVE_SEED = first, CONCLAVE_SEEDS = count } = process.env
-  return Array.from({ length: Number(CONCLAVE_SEEDS) }, (_, index) => Number(CONCLAVE_SEED) + index)
-}
-
 /** Runs random tasks under random faults. Throws if a guarantee breaks. */
 export async function simulateQueues(seed: number): Promise<History> {
   const source = seededRandom(seed)

@@ -57,7 +57,7 @@ test.each([
   expect(read(text, { format: 'json' })).rejects.toThrow(message),
 )
 
-test('inputs - a table as a spreadsheet saves it gives each cell unchanged', { tags: ['slow'] }, () => {
+test('inputs - a table as a spreadsheet saves it gives each cell unchanged', { tags: ['ci'] }, () => {
   const cell = fc.string({
     unit: fc.constantFrom('a', '0', ' ', ',', ';', '\t', '"', '\n', '\r\n', 'é', '🙂'),
   })

@@ -54,7 +54,7 @@ describe('table', () => {
     ])
   })
 
-  test('the number of rows has no limit', { tags: ['slow'] }, () => {
+  test('the number of rows has no limit', { tags: ['ci'] }, () => {
     const rows = Array.from({ length: 150_000 }, () => NODES[0]!)
     expect(formatTable(COLUMNS.slice(0, 1), rows).escaped.split('\n')).toHaveLength(150_001)
   })

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 
 import { ZooKeeper } from '@conclave/client'
 import { silentLogger } from '@conclave/core'

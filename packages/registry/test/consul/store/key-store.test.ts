@@ -43,7 +43,7 @@ async function simulate(seed = 1) {
 
 test.each([1, 2, 3, 4, 5, 6])(
   'key store with faults - a key never has two holders, and no session expires early (seed %d)',
-  { tags: ['slow'] },
+  { tags: ['ci'] },
   async seed => {
     await using world = await simulate(seed)
     const { clock } = world

@@ -76,7 +76,7 @@ test('store - a full store refuses growth, and accepts deletions and smaller val
 test.each([
   ['keys', STORE_LIMITS.maxKeys, (id: string): Command => put(id, '')],
   ['sessions', STORE_LIMITS.maxSessions, (id: string): Command => ({ type: 'open', session: settings(id) })],
-])('store - it takes %s up to the limit of %d', { tags: ['slow'] }, (_, limit, add) => {
+])('store - it takes %s up to the limit of %d', { tags: ['ci'] }, (_, limit, add) => {
   const state = new StoreState()
   let count = 0
   for (; count <= limit; count++) {

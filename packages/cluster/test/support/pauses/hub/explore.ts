@@ -1,6 +1,7 @@
 import { crc32 } from 'node:zlib'
 import { messageOf } from '@conclave/core'
 import { seededRandom } from '@conclave/testing'
+import { FIRST_SEED } from '../../../../../../test/support/seeds.ts'
 import { between, choose } from '../../seeds.ts'
 import { isHub, OF_HUBS, OF_WORKERS, type Fault } from './faults.ts'
 import { HUB_STORIES, WORKERS } from './hub-stories.ts'
@@ -139,9 +140,9 @@ export function planOfSeed(seed: number): Plan {
   return { story, hubs, answerMs, seed, steps: [step(DELAYS_MS.slice(0, 5)), step(DELAYS_MS)] }
 }
 
-/** Returns so many of the plans, and always the same for one `name`. */
+/** Returns `count` of the plans. The `name` and the first seed decide which. */
 export function sampleOf(plans: readonly Plan[], count: number, name = ''): Plan[] {
-  const random = seededRandom(crc32(name))
+  const random = seededRandom(crc32(name, FIRST_SEED))
   const ranked = plans.map(plan => ({ plan, rank: random.float() })).sort((a, b) => a.rank - b.rank)
   return ranked.slice(0, count).map(({ plan }) => plan)
 }

@@ -1,0 +1,86 @@
+import { spawnSync } from 'node:child_process'
+import { existsSync, readFileSync, rmSync } from 'node:fs'
+import { join, relative, sep } from 'node:path'
+import { missingNeedsOf } from '../needs.mjs'
+import { root } from '../workspaces.mjs'
+import { tierOf } from './tiers.mjs'
+
+const SLOWEST_FILES = 10
+const isLinuxCi = process.platform === 'linux' && !['', 'false', undefined].includes(process.env.CI)
+
+/** Runs the tests of one tier, or else of all tiers. Returns how many passed, and one line for each failure. */
+export function runVitest(args, { tier, shard, env } = {}) {
+  const report = join(root, '.cache', `test-report-${tier ?? process.pid}.json`)
+  const flags = ['--allowOnly=false', '--reporter=default', '--reporter=json', `--outputFile.json=${report}`]
+  rmSync(report, { force: true })
+  const { status } = spawnSync(
+    process.execPath,
+    ['node_modules/vitest/vitest.mjs', 'run', ...flags, ...args],
+    {
+      cwd: root,
+      env: { ...process.env, ...env, CONCLAVE_TEST_TIER: tier, CONCLAVE_TEST_SHARD: shard },
+      stdio: 'inherit',
+    },
+  )
+  const files = readReport(report, tier)
+  if (tier === undefined) rmSync(report, { force: true })
+  printSlowest(files)
+  printLeftOut(files)
+  const isFiltered = args.some(word => /^(-t|--test-?name|--tags-?filter|--bail)|:\d+$/i.test(word))
+  const failures = files.flatMap(file => failuresOf(file, isFiltered))
+  if (status !== 0 && failures.length === 0) failures.push(`vitest: exit code ${status}, see above`)
+  return {
+    passed: files.flatMap(file => file.tests).filter(test => test.status === 'passed').length,
+    failures,
+  }
+}
+
+function readReport(report, tier) {
+  if (!existsSync(report)) return []
+  return JSON.parse(readFileSync(report, 'utf8')).testResults.map(file => {
+    const path = relative(root, file.name).replaceAll(sep, '/')
+    const tests = file.assertionResults.filter(
+      ({ tags }) => tier === undefined || tierOf(path, tags) === tier,
+    )
+    return { ...file, path, tests, durationMs: file.endTime - file.startTime }
+  })
+}
+
+function failuresOf({ path, tests, status, message }, isFiltered) {
+  const failed = tests.filter(test => test.status === 'failed')
+  if (status === 'failed' && failed.length === 0) return [`${path}: ${oneLine(message || 'see above')}`]
+  // A skipped test proves nothing. Only a filter on the command line or a missing need excuses it.
+  const skipped = tests.filter(
+    test => !['passed', 'failed'].includes(test.status) && !isFiltered && !isExcused(test),
+  )
+  return [
+    ...failed.map(test => `${path}: "${test.fullName}": ${oneLine(test.failureMessages[0])}`),
+    ...skipped.map(test => `${path}: "${test.fullName}" was ${test.status}`),
+  ]
+}
+
+function isExcused({ tags }) {
+  return missingNeedsOf(tags).some(({ isOptionalInCi }) => isOptionalInCi || !isLinuxCi)
+}
+
+function oneLine(error = '') {
+  return error.replaceAll(/\s+/g, ' ').slice(0, 600)
+}
+
+function printSlowest(files) {
+  if (files.length <= SLOWEST_FILES) return
+  console.log('\nThe slowest files:')
+  for (const { path, durationMs } of files
+    .toSorted((a, b) => b.durationMs - a.durationMs)
+    .slice(0, SLOWEST_FILES))
+    console.log(`${(durationMs / 1_000).toFixed(1).padStart(7)} s  ${path}`)
+}
+
+function printLeftOut(files) {
+  for (const { path, tests } of files) {
+    const missing = tests.map(({ tags }) => missingNeedsOf(tags)).filter(needs => needs.length > 0)
+    const names = [...new Set(missing.flat().map(({ requires }) => requires))].join(' and ')
+    if (missing.length > 0)
+      console.log(`Left out: ${missing.length} of ${tests.length} tests in ${path} need ${names}.`)
+  }
+}

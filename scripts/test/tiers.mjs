@@ -1,0 +1,37 @@
+// Decides which command runs a test. docs/contributing/tests.md explains the tiers and the shards.
+
+import { createHash } from 'node:crypto'
+
+/** The tag of each tier, with its description. */
+export const TIERS = {
+  quick: 'Runs in `npm test`.',
+  ci: 'Runs in every `.ci/run`.',
+  full: 'Runs in one shard of `.ci/run`, and in `npm run test:full`.',
+}
+
+/** More shards shorten `.ci/run`, but it then runs each `full` test less often. */
+export const SHARDS = 8
+
+/** Vitest lists the tags of the file first and those of the test last, so the innermost tier wins. */
+export function tierOf(path, tags) {
+  return tags.findLast(tag => Object.hasOwn(TIERS, tag)) ?? (path.startsWith('test/') ? 'full' : 'quick')
+}
+
+/** Tells from a file's text whether it may have tests of this tier. Loading each file to see its tags would take minutes. */
+export function mayHaveTier({ path, text }, tier) {
+  const moduleTags = Array.from(text.matchAll(/^\/\/ @module-tag (\S+)/gm), ([, tag]) => tag)
+  return tierOf(path, moduleTags) === tier || text.includes(`'${tier}'`)
+}
+
+/** Deals sorted files out in turn, so that each shard gets a part of each folder. Shards count from 1. */
+export function filesOfShard(files, shard) {
+  return files.filter((_, index) => index % SHARDS === shard - 1)
+}
+
+/** The same files give the same shard and the same first seed on every machine. */
+export function drawFrom(files) {
+  const hash = createHash('sha256')
+  for (const { path, text } of files) hash.update(`${path}\0${text}\0`)
+  const digest = hash.digest()
+  return { shard: (digest.readUInt32BE(0) % SHARDS) + 1, seed: digest.readUInt32BE(4) % 1_000_000 }
+}

@@ -1,0 +1,201 @@
+// @module-tag kubernetes
+
+import { eventually, temporaryFolder } from '@conclave/testing'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { ApiServer, type Namespace } from './support/api-server.ts'
+import { blockOf } from './support/guides.ts'
+
+const CHART = 'deploy/helm/conclave'
+const UPGRADE = `helm upgrade shop ${CHART} --reuse-values --set`
+const RULES = '../reference/rules/deployments'
+const SLOWLY = { everyMs: 500, timeoutMs: 120_000 }
+
+const guide = (text: string): string => blockOf('without-a-hub/kubernetes-nodes', text).trim()
+const INSTALL = guide('storageClass=nfs')
+/** Making the keys takes most of an installation's time. */
+const QUICK_INSTALL = `${INSTALL} --set secrets.create=false`
+
+const server = new ApiServer()
+beforeAll(async () => {
+  await server.start()
+  server.startControllers()
+})
+afterAll(() => server[Symbol.asyncDispose]())
+
+/** Helm records a revision before it changes anything. */
+async function expectRefusals(namespace: Namespace, refusals: Record<string, string>): Promise<void> {
+  const history = await namespace.run('helm history shop')
+  for (const [values, message] of Object.entries(refusals))
+    await expect(namespace.run(`${UPGRADE} '${values}'`)).rejects.toThrow(message)
+  expect(await namespace.run('helm history shop')).toBe(history)
+}
+
+function hasPods(namespace: Namespace, count: number): Promise<unknown> {
+  return eventually(async () => Object.keys(await namespace.objects('pods')).length === count, SLOWLY)
+}
+
+test('chart - under a quota on limits.cpu, all pods are created once they have limits', async () => {
+  const namespace = await server.namespace('quota')
+  await namespace.run(`kubectl create quota cores --hard limits.cpu=21
+    kubectl wait quota/cores --for=jsonpath='{.status.used}' --timeout=120s\n${QUICK_INSTALL} ${guide('nodes.cpuLimit')}
+    ${guide('backup-now')}`)
+  await hasPods(namespace, 9)
+})
+
+test('chart - three hubs fit a quota of 6 GiB and 1.5 cores, and refuse what would stop them', async () => {
+  const namespace = await server.namespace('hubs')
+  await namespace.run(`kubectl create quota small --hard requests.cpu=1500m,limits.cpu=6,limits.memory=6Gi
+    ${blockOf('kubernetes', 'storageClass=nfs').trim()} --set hub.cpuLimit=2`)
+  await hasPods(namespace, 3)
+  await namespace.run(`${UPGRADE} hub.memory=1536Mi
+    kubectl wait statefulset/shop-hub --for=jsonpath='{.status.observedGeneration}'=2 --timeout=120s`)
+  await expectRefusals(namespace, {
+    'secrets.generation=2': 'only after all hubs have restarted',
+    'hub.memory=1535Mi': 'at least 1536Mi',
+    'hub.size=40Gi': 'hub.size must stay 20Gi',
+    'cluster=other': "cluster must stay 'default'",
+    'store.enabled=false': 'Hubs need a store',
+    'autoscaling.enabled=true': 'Name the Deployment of your workers',
+    'restore.backup=any': 'does not apply to hubs',
+    'hub.image=,image=shop:1,secrets.create=false': 'are in shop-hub',
+  })
+})
+
+test('chart - no change stops a second hub, also in an installation of 0.5.0', async () => {
+  const namespace = await server.namespace('down')
+  await using folder = temporaryFolder()
+  const hubGuide = (text: string): string => blockOf('kubernetes', text).trim()
+  const uids = async (): Promise<string[]> =>
+    Object.values(await namespace.objects('pods')).map(({ metadata }) => metadata.uid)
+  // This plays the kubelet. An old condition outlasts `minReadySeconds`.
+  const setReady = (hub: number, status = 'True'): Promise<string> => {
+    const conditions = [{ type: 'Ready', status, lastTransitionTime: '2020-01-01T00:00:00Z' }]
+    const patch = JSON.stringify({ status: { phase: 'Running', conditions } })
+    return namespace.run(`kubectl patch pod shop-hub-${hub} --subresource status -p '${patch}'`)
+  }
+  const untilReplaced = (hub: number, before: readonly string[]): Promise<unknown> =>
+    eventually(async () => {
+      const present = await uids()
+      return present.length === 3 && present[hub] !== before[hub]
+    }, SLOWLY)
+  const untilObserved = (): Promise<string> =>
+    namespace.run(`generation=$(kubectl get statefulset shop-hub -o jsonpath={.metadata.generation})
+      kubectl wait statefulset/shop-hub --for=jsonpath='{.status.observedGeneration}'=$generation --timeout=120s`)
+  await namespace.run(`git archive b0f98af ${CHART} | tar -x -C '${folder.path}'
+    cd '${folder.path}'\n${hubGuide('storageClass=nfs')}`)
+  await hasPods(namespace, 3)
+  for (const hub of [1, 2]) await setReady(hub)
+  const first = await uids()
+  const refusal = 'would stop shop-hub-1 while shop-hub-0 is down'
+  await expectRefusals(namespace, { 'hub.image=hub:2': refusal, 'secrets.generation=2': refusal })
+
+  await namespace.run(blockOf(RULES, 'OnDelete'))
+  await untilReplaced(0, first)
+  await untilObserved()
+  expect((await uids()).slice(1)).toEqual(first.slice(1))
+  expect(await namespace.run('kubectl get pod shop-hub-0 -o yaml')).toContain('--memory=3072MiB')
+  const resume = blockOf(RULES, 'RollingUpdate')
+  await expect(namespace.run(resume.replace('10m', '1s'))).rejects.toThrow('timed out')
+  await setReady(0)
+  await namespace.run(resume)
+  await untilReplaced(2, first)
+  // The pod that a bad change has stopped takes the next change.
+  const second = await uids()
+  await namespace.run(`${UPGRADE} hub.image=hub:2`)
+  for (const hub of [2, 1, 0]) {
+    await untilReplaced(hub, second)
+    if (hub > 0) await setReady(hub)
+  }
+
+  // These changes restart nothing.
+  const third = await uids()
+  await namespace.run(`${UPGRADE} monitoring.podMonitor=true\n${hubGuide('cascade=orphan')}`)
+  await untilObserved()
+  await namespace.run('kubectl delete statefulset shop-hub --cascade=orphan')
+  await expectRefusals(namespace, { 'hub.image=hub:3': refusal })
+  expect(await uids()).toEqual(third)
+})
+
+test('chart - upgrades and rollbacks keep the number of nodes that an autoscaler has set', async () => {
+  const namespace = await server.namespace('scaling')
+  const replicas = (): Promise<string> =>
+    namespace.run('kubectl get deployment shop-nodes -o jsonpath={.spec.replicas}')
+  // KEDA creates such an autoscaler.
+  const scaleTo = async (count: number): Promise<void> => {
+    await namespace.run(`kubectl autoscale deployment shop-nodes --min ${count} --max ${count}`)
+    await eventually(async () => (await replicas()) === String(count), SLOWLY)
+    await namespace.run('kubectl delete hpa shop-nodes')
+  }
+  await namespace.run(`${QUICK_INSTALL}\n${UPGRADE} autoscaling.enabled=true,autoscaling.prometheus=any`)
+  expect(await replicas()).toBe('3')
+  await namespace.run(`helm rollback shop\n${guide('autoscaling')}`)
+  expect(await replicas()).toBe('3')
+  await scaleTo(5)
+  await namespace.run(`${UPGRADE} image=shop:2`)
+  await scaleTo(7)
+  await namespace.run('helm rollback shop 4\nhelm rollback shop 5')
+  expect(await replicas()).toBe('7')
+
+  const off = `${UPGRADE} autoscaling.enabled=false`
+  const refusal: string = await namespace.run(off).catch(({ stderr }) => stderr)
+  await namespace.run(`${/upgrade again: (.*)/.exec(refusal)![1]}\n${off}`)
+  expect(await replicas()).toBe('3')
+  await scaleTo(4)
+  await namespace.run('helm rollback shop 1 --force-conflicts')
+  expect(await replicas()).toBe('3')
+})
+
+test('chart - a change of a value works, or is refused before anything changes', async () => {
+  const namespace = await server.namespace('volumes')
+  const nfs = { apiVersion: 'storage.k8s.io/v1', kind: 'StorageClass', metadata: { name: 'nfs' } }
+  await namespace.create([{ ...nfs, provisioner: 'example.com/none', allowVolumeExpansion: true }])
+  await namespace.run(QUICK_INSTALL)
+  await expectRefusals(namespace, { 'store.size=60Gi': 'has no volume yet' })
+  await namespace.run(
+    `kubectl patch pvc shop-store shop-backup --subresource status -p '{"status":{"phase":"Bound"}}'`,
+  )
+  await expectRefusals(namespace, {
+    'zookeeper.size=40Gi': 'zookeeper.size must stay 20Gi',
+    'zookeeper.storageClass=fast': "zookeeper.storageClass must stay ''",
+    'store.size=50G': 'cannot shrink',
+    'store.size=big': '/store/size',
+    'store.storageClass=fast': "store.storageClass must stay 'nfs'",
+    'store.storageClass=': "store.storageClass must stay 'nfs'",
+    'store.accessMode=ReadWriteOnce': 'must stay ReadWriteMany',
+    'backup.size=1Ti': 'does not allow expansion',
+    'backup.schedule=60 * * * *': 'no schedule of a CronJob',
+    'nodes.cpuLimit=1': 'below the 2 cores',
+    'nodes.nodeSelector.fast=true': '/nodes/nodeSelector',
+  })
+  await namespace.run(`${UPGRADE} 'store.size=0.5Ti,backup.size=102400Mi,backup.schedule=59 */2 * * MON-fri'`)
+  await hasPods(namespace, 8)
+  const uids = (): Promise<string> => namespace.run("kubectl get pods -o 'jsonpath={.items[*].metadata.uid}'")
+  const before = await uids()
+  await namespace.run(blockOf('kubernetes', 'cascade=orphan').replaceAll('hub', 'zookeeper'))
+  expect(await uids()).toBe(before)
+})
+
+test('chart - an installation of 0.4.0 keeps its objects and secrets, and its authority', async () => {
+  const namespace = await server.namespace('released')
+  await using folder = temporaryFolder()
+  const authority = (name: string, key: string): string => `(cd '${folder.path}'
+    [ -e ${key} ] || openssl ecparam -name prime256v1 -genkey -noout -out ${key}
+    openssl req -x509 -key ${key} -subj /CN=own -out crt; kubectl create secret tls ${name} --cert crt --key ${key})`
+  await namespace.run(`git archive 701fe708 ${CHART} | tar -x -C '${folder.path}'
+    ${authority('own', 'a')}\n${authority('renewed', 'a')}\n${authority('other', 'b')}
+    cd '${folder.path}'\n${INSTALL} --set secrets.authority=own`)
+  const installed = async () =>
+    Object.values(await namespace.objects('sts,deploy,cronjobs,svc,secrets,pvc -l helm.sh/chart')).map(
+      ({ metadata, data }) => [metadata.uid, data],
+    )
+  const before = await installed()
+  await namespace.run(`helm upgrade shop ${CHART} --reuse-values\nhelm upgrade shop ${CHART}`)
+  expect(await installed()).toEqual(before)
+  await expectRefusals(namespace, {
+    'hub.image=hub:1': 'Set either hub.image',
+    'image=,hub.image=hub:1': 'are in shop-zookeeper',
+    'secrets.authority=other': 'would lock all clients out',
+    'secrets.authority=': 'would lock all clients out',
+  })
+  await namespace.run(`${UPGRADE} secrets.authority=renewed\nhelm rollback shop 1`)
+})

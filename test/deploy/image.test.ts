@@ -1,0 +1,192 @@
+// Without a Docker daemon, these tests follow the Dockerfile in a folder.
+
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { dirname, join, relative } from 'node:path'
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { readText, root } from '../architecture/repository.ts'
+import { CONCLAVE } from '../cluster/support/hosts.ts'
+import { Project } from '../install/project.ts'
+import { blockOf, shell } from './support/guides.ts'
+import { NPM } from './support/machine.ts'
+
+const { version } = JSON.parse(readText('package.json'))
+
+/** Docker matches a pattern against the whole path from the project's folder. */
+const IGNORED = readText('deploy/.dockerignore')
+  .match(/^[^#\n].*/gm)!
+  .map(line =>
+    line.replaceAll(/\*\*\/|[*.]/g, part => ({ '**/': '(.*/)?', '*': '[^/]*', '.': '\\.' })[part]!),
+  )
+  .map(source => new RegExp(`^${source}$`))
+
+function contextOf(project: Project): string {
+  const filter = (path: string): boolean =>
+    !IGNORED.some(pattern => pattern.test(relative(project.folder, path)))
+  cpSync(project.folder, project.beside('context'), { recursive: true, filter })
+  return project.beside('context')
+}
+
+/** npm's cache would hide a missing tarball, so each home has its own. */
+function envOf(HOME: string): Record<string, string> {
+  return {
+    HOME,
+    npm_config_cache: join(HOME, 'cache'),
+    npm_config_offline: 'true',
+    npm_config_update_notifier: 'false',
+  }
+}
+
+/** Runs the steps after `WORKDIR`, and then a command. */
+function runInImage(
+  project: Project,
+  command: string,
+  env = envOf(project.beside('builder')),
+): Promise<string> {
+  const [context, cwd] = [contextOf(project), project.beside('image')]
+  const steps = readText('deploy/Dockerfile')
+    .split('WORKDIR /app\n')[1]!
+    .replaceAll(/^ENV (.*)\/app/gm, `export $1${cwd}`)
+    .replaceAll(/^COPY (.*) \S+$/gm, `(cd ${context}; cp -r $1 ${cwd})`)
+    .replaceAll(/^RUN ((?:.*\\\n)*.*)/gm, '($1) || exit')
+    .replaceAll(/^USER .*/gm, '')
+  mkdirSync(cwd)
+  return shell(steps + command, { cwd, env })
+}
+
+/** A package without dependencies stands in for Conclave, so that an empty cache needs no registry. */
+async function installFrom(project: Project, source: string): Promise<void> {
+  project.write({
+    '../home/conclave/package.json': JSON.stringify({ name: 'conclave', version, bin: 'bin.js' }),
+    '../home/conclave/bin.js': "#!/usr/bin/env node\nconsole.log('from the tarball')",
+  })
+  cpSync(join(root, 'deploy'), project.beside('home/conclave/deploy'), { recursive: true })
+  const script = `
+    cd ~/conclave
+    git init; git add .; git -c user.name=test -c user.email=test@example.com commit -m sources
+    mkdir release; npm pack --pack-destination release
+    cd ${project.folder}
+    npm install --no-audit ${source}
+    cp ~/conclave/release/*.tgz .
+    ${blockOf('installing', '.dockerignore')}`
+  await shell(script, { env: envOf(project.beside('home')) })
+  rmSync(project.beside('home'), { recursive: true })
+}
+
+test.each([`~/conclave/release/conclave-${version}.tgz`, 'git+file://$HOME/conclave'])(
+  'image - has the command after npm install %s',
+  async source => {
+    await using project = new Project()
+    await installFrom(project, source)
+    expect(await runInImage(project, 'conclave')).toMatch(/^from the tarball$/m)
+  },
+)
+
+const MANAGERS = [
+  { manager: 'pnpm@10.34.10', run: 'pnpm' },
+  { manager: 'pnpm@10.34.10', run: 'pnpm', packageManager: 'pnpm@10.34.10' },
+  { manager: 'pnpm@9', run: 'pnpm' },
+  { manager: 'pnpm@12.31.0', run: 'pnpm --allow-build=esbuild' },
+  { manager: 'pnpm@12.31.0', run: 'pnpm --allow-build=esbuild', packageManager: 'pnpm@12.31.0' },
+  { manager: 'yarn@1.22.22', run: 'yarn' },
+  { manager: '@yarnpkg/cli-dist@4.19.0', run: 'yarn' },
+  { manager: '@yarnpkg/cli-dist@4.19.0', run: 'yarn', packageManager: 'yarn@4.19.0' },
+  { manager: 'bun@1.5.0', run: 'bun' },
+  { manager: 'npm@10', run: 'npm' },
+]
+
+describe('from the real tarball', () => {
+  const packer = new Project()
+  let tarball: string
+  beforeAll(async () => void (tarball = await packer.pack('--no-parts')))
+  afterAll(() => packer[Symbol.asyncDispose]())
+
+  test('image - the tarball has each file of deploy', async () => {
+    await shell(blockOf('installing', '--strip-components=1'), { cwd: dirname(tarball) })
+    const list = (cwd: string) =>
+      shell('find deploy -type f ! -name .gitignore ! -name "*.env" | sort', { cwd })
+    expect(await list(dirname(tarball))).toBe(await list(root))
+  })
+
+  test.for(MANAGERS)(
+    'image - a project of $manager ($packageManager) keeps its locked versions',
+    async ({ manager, run, packageManager }) => {
+      await using project = new Project()
+      const registry = (await shell('npm config get registry')).trim()
+      const env = {
+        ...NPM,
+        npm_config_registry: registry,
+        YARN_REGISTRY: registry,
+        YARN_NPM_REGISTRY_SERVER: registry,
+        npm_config_cache: (await shell('npm config get cache')).trim(),
+        HOME: project.beside('home'),
+        TMPDIR: project.beside(''),
+        DO_NOT_TRACK: '1',
+        YARN_ENABLE_TELEMETRY: '0',
+      }
+      // Yarn 4 refuses the setting of Yarn 1.
+      if (manager.startsWith('@')) Reflect.deleteProperty(env, 'YARN_REGISTRY')
+      const outside = project.beside(`home/conclave-${version}.tgz`)
+      cpSync(tarball, outside)
+      const manifest = {
+        type: 'module',
+        packageManager,
+        dependencies: { ms: '2.1.1' },
+        devDependencies: { ini: '6.0.0' },
+      }
+      project.write({
+        'package.json': JSON.stringify(manifest),
+        'tasks.ts': 'export const size = (path: string): number => path.length',
+      })
+      // The range admits a newer version than the lockfile has.
+      const script = `
+      npx --yes --package ${manager} ${run.replace(/ |$/, ' add ')} ${outside}
+      sed -i -E '/resolution:/!s/("ms": "|specifier: |ms@|ms@npm:|ms: "npm:)2.1.1(",?$|:$|":$|$)/\\1^2.1.1\\2/' package.json *lock*
+      npm pkg set scripts.prepare=husky
+      mv ${outside} .
+      ${blockOf('installing', '.dockerignore')}`
+      await shell(script, { cwd: project.folder, env })
+      rmSync(project.beside('home'), { recursive: true })
+      const command = `
+      test ! -e node_modules/ini
+      node -p "require('ms/package.json').version + ' ' + typeof require('conclave').connectCluster"
+      conclave run ./tasks.ts#size --input tasks.ts --nodes 1`
+      expect(await runInImage(project, command, env)).toMatch(/^2.1.1 function\n8\n$/m)
+    },
+  )
+})
+
+test('image - refuses to choose between two tarballs', async () => {
+  await using project = new Project()
+  project.write({ 'package-lock.json': '{}', 'conclave-0.4.0.tgz': '', 'conclave-0.5.0.tgz': '' })
+  await expect(runInImage(project, 'true')).rejects.toMatchObject({
+    stderr: expect.stringContaining('Copy exactly one'),
+  })
+})
+
+test('image - gets the sources, but none of the secrets that the guides make', async () => {
+  await using project = new Project()
+  const secrets = [
+    '.env',
+    'web/.env.local',
+    'secrets.env',
+    '.npmrc',
+    'conclave-token',
+    'shop.backup',
+    'data/version-2/log.1',
+  ]
+  const sources = ['app.js', 'src/env.js', 'src/client/index.js']
+  project.write(Object.fromEntries([...secrets, ...sources].map(name => [name, ''])))
+  await project.run([
+    ...CONCLAVE,
+    ...blockOf('without-a-hub/README', 'ensemble init').trim().split(' ').slice(1),
+  ])
+  cpSync(join(project.folder, 'ensemble'), join(project.folder, 'ops/servers'), { recursive: true })
+  const context = contextOf(project)
+  const names = [...secrets, 'ensemble', 'ops/servers/client/client.json', ...sources]
+  expect(names.filter(name => existsSync(join(context, name)))).toEqual(sources)
+  for (const entry of readdirSync(context, { recursive: true, withFileTypes: true }))
+    if (entry.isFile())
+      expect(readFileSync(join(entry.parentPath, entry.name), 'utf8'), entry.name).not.toContain(
+        'PRIVATE KEY',
+      )
+})

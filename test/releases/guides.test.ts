@@ -1,0 +1,73 @@
+// @module-tag ci
+
+// Runs the programs of the last release's documents on today's build. It leaves out the documents whose programs are
+// unchanged, because `test/docs` runs those.
+
+import { execFileSync } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { EmbeddedServerProcess } from '@conclave/testing'
+import { afterAll, beforeAll, describe, test } from 'vitest'
+import { ExamplePrograms } from '../docs/example-programs.ts'
+import { examplesIn, pathOf, readDocument, root } from '../docs/examples.ts'
+import { followGettingStarted, followReadme } from '../docs/first-steps.ts'
+import { describeGuide, followTesting, WITH_WORKERS } from '../docs/worker-guides.ts'
+
+const COMMIT = /^\| [\d.]+ +\| `(\w+)`/m.exec(readDocument('docs/guides/upgrading.md'))![1]!
+const PLACES = ['README.md', 'docs/guides', 'docs/recipes', 'docs/reference/rules']
+
+/** This guide runs even if it is unchanged, so that this file is known to work on the day that it is needed. */
+const SAMPLE = 'docs/guides/history.md'
+
+/** Their programs need more than a server, such as a database or certificates. */
+const LEFT_OUT = [
+  'fencing',
+  'nodes',
+  'registry',
+  'security',
+  ...['kubernetes-nodes', 'secure-ensemble'].flatMap(name => [name, `without-a-hub/${name}`]),
+].map(name => `docs/guides/${name}.md`)
+
+const STORIES: Readonly<Record<string, (document: string) => Promise<void>>> = {
+  'README.md': document => followReadme(undefined, document),
+  'docs/guides/getting-started.md': document => followGettingStarted(undefined, document),
+  'docs/guides/testing.md': followTesting,
+}
+
+function isDue(document: string): boolean {
+  const path = pathOf(document)
+  if (LEFT_OUT.includes(path)) return false
+  const isForced = process.env['CONCLAVE_ALL_GUIDES'] !== undefined || path === SAMPLE
+  const covered = isForced || !existsSync(root + path) ? [] : examplesIn(path).map(({ code }) => code)
+  return examplesIn(document).some(({ code }) => !covered.includes(code))
+}
+
+const documents = execFileSync('git', ['grep', '-l', '^```ts$', COMMIT, '--', ...PLACES], {
+  cwd: root,
+  encoding: 'utf8',
+})
+  .trim()
+  .split('\n')
+  .filter(isDue)
+
+const alone: string[] = []
+for (const document of documents) {
+  const story = STORIES[pathOf(document)]
+  if (story !== undefined) test(`last release - a reader can follow ${document}`, () => story(document))
+  else if (pathOf(document) in WITH_WORKERS) describeGuide(document)
+  else alone.push(document)
+}
+
+describe('last release - the examples print what they claim', () => {
+  const examples = alone.flatMap(examplesIn)
+  let server: EmbeddedServerProcess
+  let programs: ExamplePrograms
+  beforeAll(async () => {
+    // With ticks of half a second, sessions last 1 to 10 seconds.
+    server = await EmbeddedServerProcess.start({ tickTimeMs: 500 })
+    programs = new ExamplePrograms('last-release', examples, server.connectString)
+    programs.build()
+  })
+  afterAll(() => server.close())
+
+  test.each(examples)('last release - the example at $document:$line', example => programs.run(example))
+})
