@@ -44,6 +44,11 @@ async function build(commit, folder) {
   // Without its checks, the compiler writes the same files in a third of the time.
   const settings = join(folder, 'tsconfig.base.json')
   writeFileSync(settings, readFileSync(settings, 'utf8').replace('"strict":', '"noCheck": true, "strict":'))
+  // Tests and benchmarks run only the packages of a release.
+  const projects = join(folder, 'tsconfig.json')
+  const { references, ...rest } = JSON.parse(readFileSync(projects, 'utf8'))
+  const packages = references.filter(({ path }) => path.startsWith('packages/'))
+  writeFileSync(projects, JSON.stringify({ ...rest, references: packages }))
   const env = {
     // The configuration of Vitest hides the certificates that npm needs behind a proxy.
     NODE_EXTRA_CA_CERTS: process.env.NPM_EXTRA_CA_CERTS,

@@ -95,6 +95,7 @@ describe('one owner in containers', { tags: ['root'] }, () => {
 
   test.each(['this release', '0.4.0'])(
     'embedded - a container shares the server of %s, and takes over',
+    { tags: ['release-0.4.0'] },
     async release => {
       await using containers = new Containers()
       const first = containers.start(application(release === '0.4.0' ? await builtRelease('701fe708') : root))
@@ -115,7 +116,7 @@ describe('one owner in containers', { tags: ['root'] }, () => {
     await counts(containers.start(application()), 1)
   })
 
-  test('0.4.0 first - its server keeps the folder', async () => {
+  test('0.4.0 first - its server keeps the folder', { tags: ['release-0.4.0'] }, async () => {
     await using containers = new Containers()
     await portOf(containers.start(server(await builtRelease('701fe708'))))
     expect(await containers.run(server())).toMatch(UNPROVEN)
@@ -124,28 +125,32 @@ describe('one owner in containers', { tags: ['root'] }, () => {
     )
   })
 
-  test('0.4.0 second - it removes the lock, so the owner stops, and every acknowledged write stays', async () => {
-    await using containers = new Containers()
-    const first = containers.start(server(), { sharesNetwork: true })
-    await using zk = await ZooKeeper.connect(`127.0.0.1:${await portOf(first)}`)
-    await zk.create('/first')
-    containers.signal(first, 'SIGSTOP')
-    const late = zk.create('/late').then(
-      () => 'acknowledged',
-      () => 'failed',
-    )
-    const old = containers.start(server(await builtRelease('701fe708')), { sharesNetwork: true })
-    {
-      await using other = await ZooKeeper.connect(`127.0.0.1:${await portOf(old)}`)
-      containers.signal(first, 'SIGCONT')
-      expect([(await first.ended).code, await late]).toEqual([3, 'failed'])
-      await other.create('/second')
-    }
-    await zk.detach()
-    containers.signal(old, 'SIGTERM')
-    await old.ended
-    await counts(containers.start(application()), 3)
-  })
+  test(
+    '0.4.0 second - it removes the lock, so the owner stops, and every acknowledged write stays',
+    { tags: ['release-0.4.0'] },
+    async () => {
+      await using containers = new Containers()
+      const first = containers.start(server(), { sharesNetwork: true })
+      await using zk = await ZooKeeper.connect(`127.0.0.1:${await portOf(first)}`)
+      await zk.create('/first')
+      containers.signal(first, 'SIGSTOP')
+      const late = zk.create('/late').then(
+        () => 'acknowledged',
+        () => 'failed',
+      )
+      const old = containers.start(server(await builtRelease('701fe708')), { sharesNetwork: true })
+      {
+        await using other = await ZooKeeper.connect(`127.0.0.1:${await portOf(old)}`)
+        containers.signal(first, 'SIGCONT')
+        expect([(await first.ended).code, await late]).toEqual([3, 'failed'])
+        await other.create('/second')
+      }
+      await zk.detach()
+      containers.signal(old, 'SIGTERM')
+      await old.ended
+      await counts(containers.start(application()), 3)
+    },
+  )
 
   test(
     'ensemble - another container neither starts nor kills its servers',

@@ -2,7 +2,7 @@ import { copyFileSync, cpSync, mkdirSync, readdirSync, rmSync, writeFileSync } f
 import { join } from 'node:path'
 import { eventually, TemporaryFolder } from '@conclave/testing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { builtRelease } from '../../scripts/releases.mjs'
+import { builtRelease, PREVIOUS_RELEASE, PREVIOUS_VERSION as OLD } from '../../scripts/releases.mjs'
 import { readText, root } from '../architecture/repository.ts'
 import { blockOf, shell } from './support/guides.ts'
 import { HubSite, printed, type Variables } from './support/hub-site.ts'
@@ -80,7 +80,6 @@ test(
 )
 
 const { version: NEW } = JSON.parse(readText('package.json'))
-const OLD = '0.5.0'
 const SITES = [['queue.internal'], ['hub1', 'hub2', 'hub3']]
 const UNDISTURBED = { attempt: 1, isAborted: false }
 
@@ -93,11 +92,11 @@ interface Week {
   readonly secrets: Variables
 }
 
-describe("the operator's week", () => {
+describe("the operator's week", { tags: [`release-${OLD}`] }, () => {
   const tarballs = new TemporaryFolder()
   let oldClone: string
   beforeAll(async () => {
-    oldClone = await builtRelease('b0f98af')
+    oldClone = await builtRelease(PREVIOUS_RELEASE)
     const pack = (cwd: string) =>
       shell(`node scripts/pack.mjs --no-parts '${tarballs.path}'`, { cwd, env: NPM })
     await Promise.all([root, oldClone].map(pack))
@@ -129,7 +128,6 @@ describe("the operator's week", () => {
 
 type Application = Awaited<ReturnType<typeof deploy>>
 
-/** The tarball of that release has no unit. */
 async function installOldRelease(machines: readonly Machine[], clone: string): Promise<void> {
   const [first] = machines
   const install = `npm install -g ./conclave-${OLD}.tgz\ncp '${clone}/deploy/hub/conclave-hub.service' /etc/systemd/system/`

@@ -1,3 +1,8 @@
+// @module-tag release-0.2.0
+// @module-tag release-0.3.0
+// @module-tag release-0.4.0
+// @module-tag release-0.5.0
+
 import { join } from 'node:path'
 import { findDamage } from '@conclave/cluster'
 import { eventually } from '@conclave/testing'
@@ -12,7 +17,7 @@ const checkouts = { today: TODAY }
 beforeAll(async () => {
   for (const commit of ['3a6d54c', 'a778c4c', '701fe708', 'b0f98af'])
     checkouts[commit] = await builtRelease(commit)
-}, 900_000)
+})
 
 /** A new program adds a flow. Resolves to the ids of the flow and of its child. */
 async function addFlow(scene, checkout) {

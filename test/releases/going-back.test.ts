@@ -1,3 +1,6 @@
+// @module-tag release-0.3.0
+// @module-tag release-0.4.0
+
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
 import { findDamage } from '@conclave/cluster'
@@ -15,7 +18,7 @@ let fourth
 beforeAll(async () => {
   third = await builtRelease('a778c4c')
   fourth = await builtRelease('701fe708')
-}, 900_000)
+})
 
 const range = (from, to) => Array.from({ length: to - from }, (_, at) => from + at)
 const resultsOf = tasks => Promise.all(tasks.map(task => task.result()))

@@ -1,3 +1,5 @@
+// @module-tag release-0.4.0
+
 import { eventually } from '@conclave/testing'
 import { beforeAll, expect, test } from 'vitest'
 import { builtRelease } from '../../scripts/releases.mjs'
@@ -5,7 +7,7 @@ import { mixedCluster, TODAY } from './mixed-cluster.ts'
 
 let old: string
 
-beforeAll(async () => void (old = await builtRelease('701fe708')), 900_000)
+beforeAll(async () => void (old = await builtRelease('701fe708')))
 
 test('handlers - a leader of 0.4.0 passes plain names on, and keeps a map for a leader of today', async () => {
   await using scene = await mixedCluster()

@@ -1,3 +1,8 @@
+// @module-tag release-0.1.0
+// @module-tag release-0.2.0
+// @module-tag release-0.3.0
+// @module-tag release-0.4.0
+
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
@@ -26,9 +31,8 @@ beforeAll(async () => {
   first = await builtRelease('a387db4')
   second = await builtRelease('3a6d54c')
   third = await builtRelease('a778c4c')
-  await builtRelease('701fe708')
   old = await libraryOf(second)
-}, 900_000)
+})
 
 beforeEach(async () => {
   server = await inMemoryServer()
@@ -106,11 +110,11 @@ async function expectCooperation(submitters, workerIds) {
   }
 }
 
-for (const { name, order, tags } of [
+for (const { name, order } of [
   { name: 'the leader last', order: ['c', 'b', 'a'] },
-  { name: 'the leader first', order: ['a', 'b', 'c'], tags: [] },
+  { name: 'the leader first', order: ['a', 'b', 'c'] },
 ])
-  test(`cluster of 3a6d54c - works while its nodes are replaced, ${name}`, { tags }, async () => {
+  test(`cluster of 3a6d54c - works while its nodes are replaced, ${name}`, async () => {
     const connect = server.connectString
     await using oldSubmitter = await old.connectCluster({ connect })
     await using submitter = await today.connectCluster({ connect })

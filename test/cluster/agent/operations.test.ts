@@ -134,19 +134,23 @@ test('fleet - scales, drains and replaces a lost agent without any node', async 
   await untilUp(4)
 })
 
-test('fleet - shares the target with an agent of 0.4.0, which a restart names at once', async () => {
-  const program = join(await builtRelease('701fe708'), 'packages/conclave/bin/conclave.js')
-  const { agent: start, conclave, cluster } = await open()
-  conclave('up -n 1 --slots 1', { program })
-  const agent = await start(['node', '-e', web('')])
-  await cluster.scale(4)
-  await eventually(async () =>
-    expect((await cluster.status()).agents.map(({ nodes }) => nodes.length)).toEqual([2, 2]),
-  )
-  await expect(cluster.restart()).rejects.toThrow('older than 0.5.0')
-  await cluster.restart({ host: agent.id, trialMs: 0 })
-  expect((await conclave('status', { program }).ended).code).toBe(0)
-})
+test(
+  'fleet - shares the target with an agent of 0.4.0, which a restart names at once',
+  { tags: ['release-0.4.0'] },
+  async () => {
+    const program = join(await builtRelease('701fe708'), 'packages/conclave/bin/conclave.js')
+    const { agent: start, conclave, cluster } = await open()
+    conclave('up -n 1 --slots 1', { program })
+    const agent = await start(['node', '-e', web('')])
+    await cluster.scale(4)
+    await eventually(async () =>
+      expect((await cluster.status()).agents.map(({ nodes }) => nodes.length)).toEqual([2, 2]),
+    )
+    await expect(cluster.restart()).rejects.toThrow('older than 0.5.0')
+    await cluster.restart({ host: agent.id, trialMs: 0 })
+    expect((await conclave('status', { program }).ended).code).toBe(0)
+  },
+)
 
 test('dashboard - shows, kills and drains copies', { tags: ['browser'] }, async () => {
   const { conclave, untilUp } = await open({ 'app.cjs': web('') })

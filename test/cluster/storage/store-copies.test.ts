@@ -17,13 +17,11 @@ import {
   type Backlog,
 } from '../support/shelved-scene.ts'
 import { TaskCluster } from '../support/task-cluster.ts'
-
-const program = fileURLToPath(new URL('../../../packages/conclave/bin/conclave.js', import.meta.url))
+import { runConclave, startConclave } from '../../support/conclave.ts'
 
 async function conclave(connect: string, ...args: string[]): Promise<string> {
-  const command = new TestProcess(process.execPath, [program, ...args, '--connect', connect])
-  await command.ended
-  return command.stdout + command.stderr
+  const { stdout, stderr } = await runConclave([...args, '--connect', connect])
+  return stdout + stderr
 }
 
 const ENGINES: Record<string, (data: string) => Promise<{ connect: string; stop: () => Promise<unknown> }>> =
@@ -31,14 +29,7 @@ const ENGINES: Record<string, (data: string) => Promise<{ connect: string; stop:
     'embedded:': async data => ({ connect: `embedded:${data}`, stop: () => new EmbeddedEngine(data).stop() }),
     'conclave server': async data => {
       const port = await freePort()
-      const server = new TestProcess(process.execPath, [
-        program,
-        'server',
-        '--data-dir',
-        data,
-        '--port',
-        `${port}`,
-      ])
+      const server = startConclave(['server', '--data-dir', data, '--port', `${port}`])
       await eventually(() => (server.stdout + server.stderr).includes(`${port}`), { what: 'the server' })
       return { connect: `127.0.0.1:${port}`, stop: () => server.terminate() }
     },

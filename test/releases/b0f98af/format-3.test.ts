@@ -1,3 +1,5 @@
+// @module-tag release-0.5.0
+
 import { join } from 'node:path'
 import { eventually, freePort, temporaryFolder, TestProcess } from '@conclave/testing'
 import { connectCluster } from 'conclave'
@@ -7,7 +9,7 @@ import { conclave, disposable } from '../../hub/support/command.ts'
 import { mixedCluster, TODAY } from '../mixed-cluster.ts'
 
 let old
-beforeAll(async () => void (old = await builtRelease('b0f98af')), 900_000)
+beforeAll(async () => void (old = await builtRelease('b0f98af')))
 
 const failureTask = { task: 'echo' }
 

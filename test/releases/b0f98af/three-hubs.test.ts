@@ -1,3 +1,5 @@
+// @module-tag release-0.5.0
+
 /** @module-tag apache-zookeeper */
 
 import { cpSync, readFileSync, writeFileSync } from 'node:fs'
@@ -14,7 +16,7 @@ import { TODAY } from '../mixed-cluster.ts'
 import { connectAs, expectCluster, expectConfiguration } from './expect-cluster.ts'
 
 let release: string
-beforeAll(async () => void (release = await builtRelease('b0f98af')), 900_000)
+beforeAll(async () => void (release = await builtRelease('b0f98af')))
 
 test('three hubs of b0f98af - open with all their data, work beside that release, and report a newer hub', async () => {
   await using hubs = new ThreeHubs()

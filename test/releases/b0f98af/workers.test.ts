@@ -1,3 +1,5 @@
+// @module-tag release-0.5.0
+
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
@@ -13,7 +15,7 @@ const WORKER = fileURLToPath(new URL('./key-worker.mjs', import.meta.url))
 const OUTAGE_MS = 17_000
 
 const checkouts = { today: TODAY, '0.5.0': '' }
-beforeAll(async () => void (checkouts['0.5.0'] = await builtRelease('b0f98af')), 900_000)
+beforeAll(async () => void (checkouts['0.5.0'] = await builtRelease('b0f98af')))
 
 test.concurrent.for([
   ['0.5.0', 'today'],
