@@ -17,6 +17,9 @@ export const RELEASES = {
   '0.6.0': 'eecf225',
 }
 
+export const PREVIOUS_VERSION = Object.keys(RELEASES).at(-1)
+export const PREVIOUS_RELEASE = RELEASES[PREVIOUS_VERSION]
+
 const run = promisify(execFile)
 const root = fileURLToPath(new URL('..', import.meta.url))
 
