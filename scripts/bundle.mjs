@@ -66,6 +66,8 @@ const PROGRAMS = new Map([
           'bin.js',
           'api/local-cluster/node-main.js',
           'cli/guard/guard.js',
+          // The system tests call `main` many times in one process.
+          'cli/main.js',
           'lessons/crowd.js',
           'lessons/discovery/lesson-instance.js',
         ].map(name => join(conclave, name)),
