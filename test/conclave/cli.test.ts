@@ -2,7 +2,6 @@ import { spawn } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer, type AddressInfo } from 'node:net'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { FolderLock, nodePlatform } from '@conclave/core'
 import {
   EmbeddedServerProcess,
@@ -13,8 +12,7 @@ import {
 } from '@conclave/testing'
 import { defaultDataFolder, EmbeddedEngine, ZooKeeper } from 'conclave'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-
-const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
+import { BIN, runConclave, startConclave, type Ended } from '../support/conclave.ts'
 
 const tasks = `
 import { readFileSync } from 'node:fs'
@@ -62,37 +60,12 @@ afterAll(async () => {
   await folder.remove()
 })
 
-interface Ended {
-  readonly code: number | null
-  readonly stdout: string
-  readonly stderr: string
-}
-
-/** Runs the real command to its end, with `input` on its standard input. */
 function conclave(
   args: readonly string[],
   input = '',
   environment: Record<string, string> = {},
 ): Promise<Ended> {
-  return new Promise((resolve, reject) => {
-    const child = spawn(process.execPath, [program, ...args], {
-      cwd: folder.path,
-      env: { ...process.env, ...env(), ...environment },
-    })
-    const forget = killAtExit(child.pid!)
-    let stdout = ''
-    let stderr = ''
-    child.stdout.setEncoding('utf8').on('data', (text: string) => (stdout += text))
-    child.stderr.setEncoding('utf8').on('data', (text: string) => (stderr += text))
-    child.on('error', reject)
-    child.on('close', code => {
-      forget()
-      resolve({ code, stdout, stderr })
-    })
-    // A command that refuses its arguments does not read its input.
-    child.stdin.on('error', () => {})
-    child.stdin.end(input)
-  })
+  return runConclave(args, { input, cwd: folder.path, env: { ...env(), ...environment } })
 }
 
 const numbers = (count: number): string => Array.from({ length: count }, (_, i) => `${i + 1}\n`).join('')
@@ -204,7 +177,7 @@ describe('conclave run - results', () => {
   test('a reader that closes the pipe early - causes no error message', async () => {
     const child = spawn(
       'sh',
-      ['-c', `"$0" "$1" run ./tasks.js#square -n 1 | head -n 2`, process.execPath, program],
+      ['-c', `"$0" "$1" run ./tasks.js#square -n 1 | head -n 2`, process.execPath, BIN],
       {
         cwd: folder.path,
         env: { ...process.env, ...env() },
@@ -412,7 +385,7 @@ describe('conclave - servers', () => {
     const at = ['--connect', `${server.connectString}/app`, '--cluster', 'words']
     const nodes = ['n1', 'n2'].map(id => {
       const args = ['join', ...at, '--tasks', './tasks.js', '--id', id]
-      return new TestProcess(process.execPath, [program, ...args], { cwd: folder.path, env: env() })
+      return startConclave(args, { cwd: folder.path, env: env() })
     })
     await eventually(() => nodes.every(node => node.stderr.includes('is a node of cluster words')))
     await eventually(() => nodes.some(node => node.stderr.includes('is the leader (fencing token 0x')))
@@ -464,7 +437,7 @@ describe('conclave - servers', () => {
       '-c',
       `exec "$0" "$1" run ./tasks.js#slow -n 2 -o partial.ndjson < many.ndjson`,
       process.execPath,
-      program,
+      BIN,
     ]
     const run = new TestProcess('sh', args, { cwd: folder.path, env: env() })
     await eventually(() => readFileSync(path('partial.ndjson'), 'utf8').length > 0)
@@ -481,7 +454,7 @@ describe('conclave - servers', () => {
     ['SIGTERM', 'loads a module for ever', ['run', './endless.js#f'], 143],
   ] as const)('%s - ends what %s: %j', async (signal, _what, args, exitCode) => {
     rmSync(path('begun'), { force: true })
-    const child = spawn(process.execPath, [program, ...args], {
+    const child = spawn(process.execPath, [BIN, ...args], {
       cwd: folder.path,
       env: { ...process.env, ...env() },
       stdio: ['pipe', 'ignore', 'pipe'],

@@ -1,9 +1,9 @@
 import { fileURLToPath } from 'node:url'
 import { connectCluster, joinCluster, type Cluster, type ClusterNode } from '@conclave/cluster'
-import { EmbeddedServerProcess, eventually, TestProcess } from '@conclave/testing'
+import { EmbeddedServerProcess, eventually } from '@conclave/testing'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { runConclave, startConclave } from '../support/conclave.ts'
 
-const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
 const tasks = new URL('../cluster/support/tasks.js', import.meta.url)
 
 let server: EmbeddedServerProcess
@@ -22,14 +22,11 @@ afterAll(async () => {
   await server.close()
 })
 
-async function conclave(
-  ...args: string[]
-): Promise<{ code: number | null; lines: string[]; stderr: string }> {
-  const command = new TestProcess(process.execPath, [program, ...args], {
+async function conclave(...args: string[]) {
+  const { code, stdout, stderr } = await runConclave(args, {
     env: { CONCLAVE_CONNECT: server.connectString },
   })
-  const { code } = await command.ended
-  return { code, lines: command.stdout.trim().split('\n'), stderr: command.stderr }
+  return { code, lines: stdout.trim().split('\n'), stderr }
 }
 
 test('jobs - they are listed, their results can be read, and they can be cancelled and removed', async () => {
@@ -164,8 +161,7 @@ test('status - it calls jobs running, delayed and failed, and JSON keeps their s
 test('status and top - they show each worker with its queues', async () => {
   const connect = server.connectString
   const join = ['join', '--id', 'chooser', '--tasks', fileURLToPath(tasks), '--slots', '1', '--threads', '1']
-  const chooser = new TestProcess(process.execPath, [
-    program,
+  const chooser = startConclave([
     ...join,
     '--queue',
     'a=b=3',

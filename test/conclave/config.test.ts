@@ -1,11 +1,9 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
-import { EmbeddedServerProcess, eventually, TemporaryFolder, TestProcess } from '@conclave/testing'
+import { EmbeddedServerProcess, eventually, TemporaryFolder } from '@conclave/testing'
 import { ZooKeeper } from 'conclave'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-
-const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
+import { runConclave, startConclave } from '../support/conclave.ts'
 
 const schemas = `
 // A command must end although this keeps its process alive.
@@ -32,12 +30,12 @@ afterAll(async () => {
   await folder.remove()
 })
 
-function config(args: readonly string[], env: Record<string, string> = {}): TestProcess {
-  return new TestProcess(process.execPath, [program, 'config', ...args], {
-    cwd: folder.path,
-    env: { CONCLAVE_CONNECT: server.connectString, TMPDIR: folder.path, ...env },
-  })
+function options(env: Record<string, string> = {}) {
+  return { cwd: folder.path, env: { CONCLAVE_CONNECT: server.connectString, TMPDIR: folder.path, ...env } }
 }
+
+const config = (args: readonly string[], env = {}) => runConclave(['config', ...args], options(env))
+const watch = (...args: string[]) => startConclave(['config', 'watch', ...args], options())
 
 describe('conclave config', () => {
   test(
@@ -46,8 +44,8 @@ describe('conclave config', () => {
     async () => {
       await zk.ensurePath('/config')
       await zk.create('/config/motd', '"one"')
-      const printing = config(['watch', 'motd'])
-      const running = config(['watch', 'motd', '--', 'sh', '-c', 'read value; echo "got $value"; exit 3'])
+      const printing = watch('motd')
+      const running = watch('motd', '--', 'sh', '-c', 'read value; echo "got $value"; exit 3')
       for (const value of ['one', 'two', 'three']) {
         await zk.setData('/config/motd', JSON.stringify(value))
         await eventually(
@@ -70,15 +68,15 @@ describe('conclave config', () => {
   )
 
   test("edit - the user's editor changes the value, and a text that cannot be stored is kept", async () => {
-    const set = config(['set', 'limits', '{"maxUsers":100}', '--schema', 'schemas.ts#limits'])
-    expect(await set.ended).toMatchObject({ code: 0 })
-    const edited = config(['edit', 'limits'], { EDITOR: 'sed -i.bak s/100/200/' })
-    expect(await edited.ended).toMatchObject({ code: 0 })
+    const set = await config(['set', 'limits', '{"maxUsers":100}', '--schema', 'schemas.ts#limits'])
+    expect(set).toMatchObject({ code: 0 })
+    const edited = await config(['edit', 'limits'], { EDITOR: 'sed -i.bak s/100/200/' })
+    expect(edited).toMatchObject({ code: 0 })
     expect(String((await zk.getData('/config/limits')).data)).toBe('{"maxUsers":200}')
-    const refused = config(['edit', 'limits', '--schema', 'schemas.ts#limits'], {
+    const refused = await config(['edit', 'limits', '--schema', 'schemas.ts#limits'], {
       EDITOR: 'sed -i.bak s/200/-1/',
     })
-    expect(await refused.ended).toMatchObject({ code: 2 })
+    expect(refused).toMatchObject({ code: 2 })
     const [, file] = /Your text is in (.*)\.\n/.exec(refused.stderr) ?? []
     expect(readFileSync(file!, 'utf8')).toContain('"maxUsers": -1')
     expect(refused.stderr).toContain('conclave: /config/limits is invalid: maxUsers: must be positive\n')
@@ -91,8 +89,8 @@ describe('conclave config', () => {
     [['set', 'limits', '--file', 'missing.json'], /cannot read missing.json \(ENOENT\)/],
     [['rollback', 'limits', '7'], /It must be a version such as 0x2f/],
   ])('invalid input - one sentence and exit code 2: %j', async (args, sentence) => {
-    const refused = config(args)
-    expect(await refused.ended).toMatchObject({ code: 2 })
+    const refused = await config(args)
+    expect(refused).toMatchObject({ code: 2 })
     expect(refused.stderr).toMatch(sentence)
     expect(refused.stderr).not.toMatch(/\n\s+at /)
   })

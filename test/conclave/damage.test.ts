@@ -1,21 +1,16 @@
-import { fileURLToPath } from 'node:url'
-import { eventually, TestProcess } from '@conclave/testing'
+import { eventually } from '@conclave/testing'
 import { findDamage, repairCluster } from '@conclave/cluster'
 import { connectCluster } from 'conclave'
 import { expect, test } from 'vitest'
 import { all, TaskCluster } from '../cluster/support/task-cluster.ts'
 import { FLOWS } from '../releases/data/writing.mjs'
 import { open } from '../releases/open-data.ts'
+import { runConclave } from '../support/conclave.ts'
 
-const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
 const NODE = { tasks: new URL('../cluster/support/queue-tasks.js', import.meta.url), slots: 2, threads: 1 }
 const ROOT = '/conclave/default'
 
-async function conclave(connect: string, ...args: string[]) {
-  const command = new TestProcess(process.execPath, [program, ...args, '--connect', connect])
-  const { code } = await command.ended
-  return { code, stdout: command.stdout, stderr: command.stderr }
-}
+const conclave = (connect: string, ...args: string[]) => runConclave([...args, '--connect', connect])
 
 async function replaceIn(zk, path: string, text: string, replacement: string): Promise<void> {
   const data = String((await zk.getData(path)).data)

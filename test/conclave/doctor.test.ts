@@ -1,9 +1,7 @@
-import { fileURLToPath } from 'node:url'
-import { EmbeddedServerProcess, eventually, freePort, TestProcess } from '@conclave/testing'
+import { EmbeddedServerProcess, eventually, freePort } from '@conclave/testing'
 import { READ_ACL, ServiceRegistry, ZooKeeper } from 'conclave'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
-
-const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
+import { runConclave, startConclave } from '../support/conclave.ts'
 
 let server: EmbeddedServerProcess
 let zk: ZooKeeper
@@ -20,15 +18,9 @@ afterAll(async () => {
   await server.close()
 })
 
-async function doctor(
-  ...args: readonly string[]
-): Promise<{ code: number | null; stdout: string; stderr: string }> {
-  const command = new TestProcess(process.execPath, [program, 'doctor', ...args])
-  const { code } = await command.ended
-  return { code, stdout: command.stdout, stderr: command.stderr }
-}
+const doctor = (...args: string[]) => runConclave(['doctor', ...args])
 
-test('doctor - finds every planted problem, and leaves nothing behind', { tags: ['quick'] }, async () => {
+test('doctor - finds every planted problem, and leaves nothing behind', { tags: ['ci'] }, async () => {
   const chroot = '/sick'
   const at = (path: string): string => `${chroot}${path}`
   await zk.create(chroot)
@@ -121,7 +113,7 @@ test("doctor - notices the services that lack Spring's format, once the registry
   await register('web', { version: '7' })
   expect(await findings()).toEqual([])
   const args = ['--connect', `${server.connectString}/mixed`, '--format', 'spring', '--', 'sleep', '600']
-  const orders = new TestProcess(process.execPath, [program, 'services', 'register', 'orders', ...args])
+  const orders = startConclave(['services', 'register', 'orders', ...args])
   onTestFinished(async () => {
     orders.signal('SIGTERM')
     await orders.ended

@@ -15,16 +15,14 @@ import {
 import { createServer, type AddressInfo, type Server } from 'node:net'
 import { dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
-import { fileURLToPath } from 'node:url'
 import { eventually, killAtExit, TemporaryFolder, TestProcess } from '@conclave/testing'
 import { EmbeddedEngine, ZooKeeper } from 'conclave'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { BIN, runConclave, startConclave } from '../support/conclave.ts'
 
 /** Only root can act as another user. */
 const isRoot = process.getuid?.() === 0
 const ATTACKER = 54_321
-
-const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
 
 let temporary: TemporaryFolder
 let umask: number
@@ -96,7 +94,7 @@ describe('embedded server - what other users can reach', () => {
 
   test('files - other users can write to no file of a background server', async () => {
     mkdirSync(path('data'), { mode: 0o755 })
-    const args = [program, 'server', '-d', path('data'), '-p', '0']
+    const args = [BIN, 'server', '-d', path('data'), '-p', '0']
     const start = new TestProcess(process.execPath, [...args, 'start'])
     expect(await start.ended).toEqual({ code: 0, signal: null })
     const forget = killAtExit(Number(/^Started process (\d+)/.exec(start.stderr)?.[1]))
@@ -176,7 +174,7 @@ describe('embedded server - what other users can plant', () => {
 
   test.each(Object.entries(PLANTS))(
     '%s - no password goes there, and no process ends',
-    { tags: ['quick'] },
+    { tags: ['ci'] },
     async (_what, make) => {
       const folder = make()
       const refused = /belongs to another user|other users can write to/
@@ -184,7 +182,7 @@ describe('embedded server - what other users can plant', () => {
       await expect(ZooKeeper.connect(`embedded:${folder}`, { auth })).rejects.toThrow(refused)
       await expect(new EmbeddedEngine(folder).stop()).rejects.toThrow(refused)
       for (const command of ['stop', 'start', 'restart']) {
-        const ended = new TestProcess(process.execPath, [program, 'server', command, '-d', folder])
+        const ended = startConclave(['server', command, '-d', folder])
         expect(await ended.ended).toEqual({ code: 2, signal: null })
         expect(ended.stderr).toMatch(refused)
       }
@@ -193,8 +191,8 @@ describe('embedded server - what other users can plant', () => {
       expect(readdirSync(folder)).toEqual(['conclave-server.json'])
 
       // Reading is harmless, and root may check the servers of others.
-      const status = new TestProcess(process.execPath, [program, 'server', 'status', '-d', folder])
-      expect((await status.ended).code).toBe(isRoot ? 0 : 2)
+      const status = await runConclave(['server', 'status', '-d', folder])
+      expect(status.code).toBe(isRoot ? 0 : 2)
     },
   )
 
@@ -205,7 +203,7 @@ describe('embedded server - what other users can plant', () => {
       writeFileSync(path('mine'), 'mine')
       symlinkSync(path('mine'), join(folder, name))
       plant(folder)
-      const server = new TestProcess(process.execPath, [program, 'server', '-d', folder, '-p', '0'])
+      const server = startConclave(['server', '-d', folder, '-p', '0'])
       await eventually(() => !server.isRunning || server.stderr.includes('Ctrl-C ends it'))
       await server.terminate()
       expect(server.stderr).toMatch(/^Warning: (.* belongs to another user|other users can write to)/)
@@ -216,7 +214,7 @@ describe('embedded server - what other users can plant', () => {
   test('the trap - works if the folder belongs to the user', async () => {
     mkdirSync(path('data'), { mode: 0o700 })
     writeAddress(path('data'))
-    const stop = new TestProcess(process.execPath, [program, 'server', 'stop', '-d', path('data')])
+    const stop = startConclave(['server', 'stop', '-d', path('data')])
     expect(await stop.ended).toEqual({ code: 0, signal: null })
     expect(await victim.ended).toEqual({ code: null, signal: 'SIGTERM' })
     expect(trap.heard).toBe('srvr')

@@ -1,22 +1,12 @@
-import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { openSocket, ownIdentity, type Endpoint } from '@conclave/core'
 import { raiseFencingTokens } from '@conclave/recipes'
-import {
-  eventually,
-  fourLetterWord,
-  freePort,
-  killAtExit,
-  TemporaryFolder,
-  TestProcess,
-} from '@conclave/testing'
+import { eventually, fourLetterWord, freePort, killAtExit, TemporaryFolder } from '@conclave/testing'
 import { EmbeddedEngine, Lock, ZooKeeper } from 'conclave'
 import { afterEach, beforeEach, expect, test } from 'vitest'
-
-const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
+import { runConclave, startConclave } from '../support/conclave.ts'
 
 interface Status {
   readonly connect: string
@@ -31,25 +21,22 @@ beforeEach(() => {
   folder = new TemporaryFolder()
 })
 afterEach(async () => {
-  ensemble('down')
+  await ensemble('down')
   for (const each of forget) each()
   await folder.remove()
 })
 
-function ensemble(...args: string[]): { code: number | null; stdout: string; stderr: string } {
-  const all = [program, 'ensemble', ...args, '--data', join(folder.path, 'ensemble')]
-  const { status, stdout, stderr } = spawnSync(process.execPath, all, { encoding: 'utf8' })
-  return { code: status, stdout, stderr }
-}
+const ensemble = (...args: string[]) =>
+  runConclave(['ensemble', ...args, '--data', join(folder.path, 'ensemble')])
 
-function statusOf(): Status {
-  return JSON.parse(ensemble('status', '--json').stdout) as Status
+async function statusOf(): Promise<Status> {
+  return JSON.parse((await ensemble('status', '--json')).stdout) as Status
 }
 
 test('ensemble - serves when its leader is killed', { tags: ['apache-zookeeper'] }, async () => {
-  const up = ensemble('up', '--size', '3', '--port', String(await freePort()))
+  const up = await ensemble('up', '--size', '3', '--port', String(await freePort()))
   expect(up.code, up.stderr).toBe(0)
-  const { connect, servers } = statusOf()
+  const { connect, servers } = await statusOf()
   forget.push(...servers.map(({ pid }) => killAtExit(pid!)))
   expect(up.stdout).toBe(`${connect}\n`)
   expect(servers.map(({ role }) => role).sort()).toEqual(['follower', 'follower', 'leader'])
@@ -58,21 +45,21 @@ test('ensemble - serves when its leader is killed', { tags: ['apache-zookeeper']
   await before.close()
 
   const leader = servers.find(({ role }) => role === 'leader')!
-  expect(ensemble('kill', String(leader.id)).stderr).toBe(
+  expect((await ensemble('kill', String(leader.id))).stderr).toBe(
     `Killed server ${leader.id}.\n2 of 3 servers run. They continue to serve.\n`,
   )
   const after = await ZooKeeper.connect(connect)
   await after.setData('/kept', 'after')
   await after.close()
 
-  expect(ensemble('start', String(leader.id)).stderr).toMatch(/^3 of 3 servers run, and server \d leads\.\n$/)
-  const restarted = statusOf().servers[leader.id - 1]!
+  expect((await ensemble('start', String(leader.id))).stderr).toMatch(
+    /^3 of 3 servers run, and server \d leads\.\n$/,
+  )
+  const restarted = (await statusOf()).servers[leader.id - 1]!
   forget.push(killAtExit(restarted.pid!))
   expect(restarted.role).toBe('follower')
 
-  const doctor = spawnSync(process.execPath, [program, 'doctor', '--json', '--connect', connect], {
-    encoding: 'utf8',
-  })
+  const doctor = await runConclave(['doctor', '--json', '--connect', connect])
   expect(doctor.stdout).toContain('leader.closeSocketAsync=true')
 
   const copy = join(folder.path, 'copy')
@@ -80,25 +67,24 @@ test('ensemble - serves when its leader is killed', { tags: ['apache-zookeeper']
     recursive: true,
     filter: path => !path.endsWith('version-2'),
   })
-  const onCopy = (command: string) =>
-    spawnSync(process.execPath, [program, 'ensemble', command, '--data', copy], { encoding: 'utf8' }).stderr
-  expect(onCopy('down')).toMatch(/^Ended 0 servers/)
-  expect(onCopy('up')).toContain('another program has the port')
+  const onCopy = async (command: string) => (await runConclave(['ensemble', command, '--data', copy])).stderr
+  expect(await onCopy('down')).toMatch(/^Ended 0 servers/)
+  expect(await onCopy('up')).toContain('another program has the port')
 
   // After a reboot, another process can have the pid of a server.
   const file = join(folder.path, 'ensemble', 'server-1', 'conclave-server.json')
-  process.kill(statusOf().servers[0]!.pid!, 'SIGKILL')
+  process.kill((await statusOf()).servers[0]!.pid!, 'SIGKILL')
   const record = { ...ownIdentity(), incarnation: 'before the reboot/1', host: '127.0.0.1', port: 1 }
   writeFileSync(file, JSON.stringify(record))
-  expect(ensemble('down').stderr).toMatch(/^Ended 2 servers\. /)
-  expect(ensemble('status').code).toBe(1)
+  expect((await ensemble('down')).stderr).toMatch(/^Ended 2 servers\. /)
+  expect((await ensemble('status')).code).toBe(1)
 
   // Two empty servers must not outvote the third.
   for (const id of [2, 3]) rmSync(join(folder.path, 'ensemble', `server-${id}`), { recursive: true })
-  const [, marker] = /have no data: 2, 3; .* touch (\S+initialize)/.exec(ensemble('up').stderr)!
+  const [, marker] = /have no data: 2, 3; .* touch (\S+initialize)/.exec((await ensemble('up')).stderr)!
   writeFileSync(marker!, '')
-  expect(ensemble('up').stderr).toContain('server 1 leads')
-  forget.push(...statusOf().servers.map(({ pid }) => killAtExit(pid!)))
+  expect((await ensemble('up')).stderr).toContain('server 1 leads')
+  forget.push(...(await statusOf()).servers.map(({ pid }) => killAtExit(pid!)))
   await using recovered = await ZooKeeper.connect(connect)
   expect(String((await recovered.getData('/kept')).data)).toBe('after')
 })
@@ -123,9 +109,9 @@ test(
     const raised = await nextToken()
     expect(raised).toBeGreaterThan(2n ** 53n)
     const args = ['ensemble', 'adopt', data, '--port', String(await freePort())]
-    const adopt = new TestProcess(process.execPath, [program, ...args])
-    expect(await adopt.ended, adopt.stderr).toMatchObject({ code: 0 })
-    const { connect, servers } = statusOf()
+    const adopt = await runConclave(args)
+    expect(adopt, adopt.stderr).toMatchObject({ code: 0 })
+    const { connect, servers } = await statusOf()
     forget.push(...servers.map(({ pid }) => killAtExit(pid!)))
     expect(adopt.stdout).toBe(`${connect}\n`)
 
@@ -138,8 +124,8 @@ test(
     expect(await nextToken()).toBeGreaterThan(lease.fencingToken)
 
     // Nobody can continue with the old data by mistake.
-    const start = new TestProcess(process.execPath, [program, 'server', 'start', '--data-dir', data])
-    expect(await start.ended).toMatchObject({ code: 2 })
+    const start = await runConclave(['server', 'start', '--data-dir', data])
+    expect(start).toMatchObject({ code: 2 })
     expect(start.stderr).toContain('is the folder of an ensemble')
   },
 )
@@ -150,7 +136,7 @@ test('ensemble - adopts only after each session has its new password, whoever el
   const { session } = zk
   await zk.detach()
   const args = ['ensemble', 'adopt', data, '--hosts', 'zk1,zk2,zk3', '--out', join(folder.path, 'hosts')]
-  const adopt = new TestProcess(process.execPath, [program, ...args])
+  const adopt = startConclave(args)
   const figures = async (endpoint: Endpoint, name: string): Promise<number> =>
     Number(new RegExp(`^zk_${name}\\t(\\d+)`, 'm').exec(await fourLetterWord(endpoint, 'mntr'))![1])
   const restarted = await eventually(async () => {
@@ -179,8 +165,8 @@ test('ensemble - prepares hosts with the data of an embedded server', async () =
   await zk.close()
   const out = join(folder.path, 'hosts')
   const args = ['ensemble', 'adopt', data, '--hosts', 'zk1,zk2,zk3', '--out', out]
-  const adopt = new TestProcess(process.execPath, [program, ...args])
-  expect(await adopt.ended, adopt.stderr).toMatchObject({ code: 0 })
+  const adopt = await runConclave(args)
+  expect(adopt, adopt.stderr).toMatchObject({ code: 0 })
   expect(adopt.stdout.match(/^scp .*$/gm)).toHaveLength(3)
   const moved = ['zk1', 'zk2', 'zk3'].map(host => ({ host, port: 2181 }))
   expect(await new EmbeddedEngine(data).list()).toEqual(moved)

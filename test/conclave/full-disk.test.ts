@@ -1,12 +1,11 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { eventually, freePort, temporaryFolder, TestProcess } from '@conclave/testing'
 import { connectCluster, joinCluster, Lock } from 'conclave'
 import { expect, onTestFinished, test } from 'vitest'
 import { fillDiskOf } from '../support/full-disk.ts'
+import { BIN, startConclave } from '../support/conclave.ts'
 
-const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
 const tasks = new URL('../cluster/support/queue-tasks.js', import.meta.url)
 
 test('full disk of the server - nodes, adds, jobs and locks wait and go on, and everybody names the cause', async () => {
@@ -19,7 +18,7 @@ test('full disk of the server - nodes, adds, jobs and locks wait and go on, and 
     `dataDir=${folder.path}/data\ntickTime=200\nmaxSessionTimeout=40000\nadmin.enableServer=false\n`,
   )
   // The server's log is on the full disk, too.
-  const serve = [process.execPath, program, 'server', '--config', config, '--port', connect.split(':')[1]!]
+  const serve = [process.execPath, BIN, 'server', '--config', config, '--port', connect.split(':')[1]!]
   const server = new TestProcess('sh', ['-c', 'exec "$@" 2>"$0"', log, ...serve])
   await using _server = { [Symbol.asyncDispose]: async () => void (await server.kill()) }
   const logs: string[] = []
@@ -42,10 +41,10 @@ test('full disk of the server - nodes, adds, jobs and locks wait and go on, and 
   const submitted = cluster.submit('echo', [3])
   const locked = new Lock(cluster.zk, '/lock').acquire()
   const patient = ['--connect', connect, '--session-timeout', '40s']
-  const status = new TestProcess(process.execPath, [program, 'status', ...patient])
+  const status = startConclave(['status', ...patient])
   onTestFinished(async () => void (await status.kill()))
   await eventually(() => status.stderr.includes(`${connect} (it refuses writes; its disk may be full)`))
-  const doctor = new TestProcess(process.execPath, [program, 'doctor', '--json', '--connect', connect])
+  const doctor = startConclave(['doctor', '--json', '--connect', connect])
   onTestFinished(async () => void (await doctor.kill()))
   await doctor.ended
   expect(JSON.parse(doctor.stdout).findings).toContainEqual({

@@ -1,6 +1,5 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { ZooKeeper } from '@conclave/client'
 import {
   EmbeddedServerProcess,
@@ -10,8 +9,7 @@ import {
   TestProcess,
 } from '@conclave/testing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-
-const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
+import { BIN, startConclave } from '../support/conclave.ts'
 
 let server: EmbeddedServerProcess
 let folder: TemporaryFolder
@@ -37,7 +35,7 @@ afterAll(async () => {
 })
 
 function conclave(connect: string, ...args: readonly string[]): TestProcess {
-  return new TestProcess(process.execPath, [program, ...args], {
+  return startConclave(args, {
     cwd: folder.path,
     env: environment(connect),
   })
@@ -111,9 +109,9 @@ describe('programs under a lease', () => {
   })
 
   test.concurrent('lock - the program gets variables whose names no shell accepts', async () => {
-    const args = [program, 'lock', '/variables', '--', 'printenv', 'node.name']
+    const args = ['lock', '/variables', '--', 'printenv', 'node.name']
     const env = { ...environment(server.connectString), 'node.name': 'first' }
-    const command = new TestProcess(process.execPath, args, { env })
+    const command = startConclave(args, { env })
     await command.ended
     expect(command.stdout).toBe('first\n')
   })
@@ -129,7 +127,7 @@ describe('programs under a lease', () => {
         ['-c', `echo you | script -qefc '${quoted(command)}' /dev/null`],
         {
           cwd: folder.path,
-          env: { ...environment(server.connectString), node: process.execPath, program },
+          env: { ...environment(server.connectString), node: process.execPath, program: BIN },
         },
       )
       // `script` passes several lines on at once.
@@ -209,7 +207,7 @@ describe('programs under a lease', () => {
 
   test.concurrent('locks - finds a deadlock of nested commands', async () => {
     const nested = (outer: string, inner: string): TestProcess => {
-      const lock = `"${process.execPath}" "${program}" lock`
+      const lock = `"${process.execPath}" "${BIN}" lock`
       const script = `echo held; until [ -e both ]; do sleep 0.05; done; ${lock} ${inner} -- true 2>&1`
       return conclave(server.connectString, 'lock', outer, '--', 'sh', '-c', script)
     }
@@ -290,9 +288,9 @@ describe('programs under a lease', () => {
 const isWoken = () => require('node:fs').existsSync(${JSON.stringify(woken)})
 if (process.send) Date.now = () => now() + (isWoken() ? 3_600_000 : 0)`,
     )
-    const args = [program, 'lock', '/suspended', '--', 'sh', '-c', 'echo started 1 $$ $PPID; exec sleep 1000']
+    const args = ['lock', '/suspended', '--', 'sh', '-c', 'echo started 1 $$ $PPID; exec sleep 1000']
     const env = { ...environment(server.connectString), NODE_OPTIONS: `--require ${preload}` }
-    const command = new TestProcess(process.execPath, args, { env })
+    const command = startConclave(args, { env })
     const { pid } = await command.line(started)
     writeFileSync(woken, '')
     await eventually(() => !isAlive(pid), { what: 'the end of the program' })

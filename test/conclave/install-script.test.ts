@@ -1,7 +1,6 @@
 import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import {
   eventually,
   findZooKeeper,
@@ -14,8 +13,7 @@ import { ZooKeeper } from 'conclave'
 import { EmbeddedServer } from 'conclave/server'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { currentZooKeeper } from '../../scripts/zookeeper.mjs'
-
-const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
+import { BIN } from '../support/conclave.ts'
 
 const PATIENCE = { timeoutMs: 120_000, everyMs: 200 }
 
@@ -106,7 +104,7 @@ async function threeHosts(command: readonly string[] = ['init']): Promise<readon
   const names = ['zk1', 'zk2', 'zk3']
   execFileSync(
     process.execPath,
-    [program, 'ensemble', ...command, '--hosts', names.join(), '--out', folder.path],
+    [BIN, 'ensemble', ...command, '--hosts', names.join(), '--out', folder.path],
     { stdio: 'ignore' },
   )
   const ports: number[] = []

@@ -1,10 +1,10 @@
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { connectCluster, joinCluster } from '@conclave/cluster'
-import { EmbeddedServerProcess, eventually, TemporaryFolder, TestProcess } from '@conclave/testing'
+import { EmbeddedServerProcess, eventually, TemporaryFolder, type TestProcess } from '@conclave/testing'
 import { beforeAll, expect, onTestFinished, test } from 'vitest'
+import { startConclave } from '../support/conclave.ts'
 
-const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
 const tasks = fileURLToPath(new URL('./support/noisy-tasks.js', import.meta.url))
 const AWKWARD = 'two\nlines "}\n{"level":"error"} \u001b[31m \u2028'
 
@@ -17,7 +17,7 @@ beforeAll(async () => {
 })
 
 function start(args: string[], env: Record<string, string> = {}): TestProcess {
-  const command = new TestProcess(process.execPath, [program, ...args], {
+  const command = startConclave(args, {
     env: { CONCLAVE_CONNECT: connect, ...env },
   })
   onTestFinished(async () => void (await command.terminate()))

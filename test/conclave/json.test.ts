@@ -1,21 +1,17 @@
-import { setMaxListeners } from 'node:events'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import type { Cluster, ClusterNode } from '@conclave/cluster'
 import { ServiceRegistry } from '@conclave/discovery'
 import { Config, Lock } from '@conclave/recipes'
-import { EmbeddedServerProcess, eventually, TemporaryFolder, TestProcess } from '@conclave/testing'
+import { EmbeddedServerProcess, eventually, TemporaryFolder } from '@conclave/testing'
 import { connectCluster, joinCluster, ZooKeeper } from 'conclave'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
-import { interruptSignal } from '../../packages/conclave/dist/cli/interrupt.js'
-import { main } from '../../packages/conclave/dist/cli/main.js'
 import { commandsBelow, fullNameOf, makeProgram } from '../../packages/conclave/dist/cli/program.js'
 import { outputSchemas } from '../../packages/conclave/dist/cli/commands/schema/output-schemas.js'
+import { runConclave, startConclave } from '../support/conclave.ts'
 
 // Every command with `--json` runs against a real cluster, and its output must match the schema that `conclave schema` prints.
 
-const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
 const tasks = new URL('../cluster/support/tasks.js', import.meta.url)
 
 let folder: TemporaryFolder
@@ -27,8 +23,6 @@ let jobId: string
 let toldJobId: string
 
 beforeAll(async () => {
-  // Each command listens until the end of its process. Here, they share this process.
-  setMaxListeners(0, process.stdout, interruptSignal())
   folder = new TemporaryFolder()
   server = await EmbeddedServerProcess.start()
   vi.stubEnv('CONCLAVE_CONNECT', server.connectString)
@@ -84,19 +78,7 @@ async function toldTask(): Promise<string> {
 
 /** Runs a command with `--json`, and returns its output. */
 async function run(name: string, args: readonly string[]): Promise<string> {
-  let output = ''
-  const spy = vi.spyOn(process.stdout, 'write').mockImplementation((text, ...rest) => {
-    output += String(text)
-    const done = rest.find(each => typeof each === 'function')
-    if (done !== undefined) setImmediate(() => done())
-    return true
-  })
-  try {
-    await main(['node', 'conclave', ...name.split(' '), '--json', ...args])
-  } finally {
-    spy.mockRestore()
-  }
-  return output
+  return (await runConclave([...name.split(' '), '--json', ...args])).stdout
 }
 
 /** Creates a znode with a child, and returns its path. */
@@ -250,12 +232,7 @@ test.each(Object.keys(commands))('json - conclave %s prints what its schema says
 })
 
 test.each(Object.keys(endless))('json - conclave %s prints lines until Ctrl-C', async name => {
-  const running = new TestProcess(process.execPath, [
-    program,
-    ...name.split(' '),
-    '--json',
-    ...endless[name]!,
-  ])
+  const running = startConclave([...name.split(' '), '--json', ...endless[name]!])
   if (name.startsWith('queues')) await eventually(() => running.stderr.includes('Following')).then(deadLetter)
   await eventually(() => running.stdout.endsWith('\n'))
   process.kill(running.pid, 'SIGINT')

@@ -1,15 +1,12 @@
 import { cpSync } from 'node:fs'
-import { fileURLToPath } from 'node:url'
-import { TestProcess } from '@conclave/testing'
 import { LeaderElection, Lock, ZooKeeper } from 'conclave'
 import { expect, test } from 'vitest'
 import { TaskCluster } from '../cluster/support/task-cluster.ts'
-
-const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
+import { runConclave } from '../support/conclave.ts'
 
 async function conclave({ connect }: TaskCluster, ...args: string[]): Promise<string> {
-  const command = new TestProcess(process.execPath, [program, ...args, '--connect', connect])
-  expect(await command.ended, command.stderr).toMatchObject({ code: 0 })
+  const command = await runConclave([...args, '--connect', connect])
+  expect(command, command.stderr).toMatchObject({ code: 0 })
   return command.stdout + command.stderr
 }
 

@@ -2,10 +2,10 @@ import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { connectCluster } from '@conclave/cluster'
-import { EmbeddedServerProcess, eventually, temporaryFolder, TestProcess } from '@conclave/testing'
+import { EmbeddedServerProcess, eventually, temporaryFolder, type TestProcess } from '@conclave/testing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { runConclave, startConclave } from '../support/conclave.ts'
 
-const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
 const tasks = fileURLToPath(new URL('../cluster/support/tasks.js', import.meta.url))
 
 const EXPORTS = `
@@ -40,7 +40,7 @@ describe.each([
       '--values-folder',
       cwd,
     ]
-    return new TestProcess(process.execPath, [program, name, ...more, ...common, ...options], { cwd })
+    return startConclave([name, ...more, ...common, ...options], { cwd })
   }
 
   test('health - status says why a node is idle, until its check passes', async () => {
@@ -52,14 +52,7 @@ describe.each([
       cluster: `${name}-health`,
     })
     const status = async (): Promise<string> => {
-      const child = new TestProcess(process.execPath, [
-        program,
-        'status',
-        cluster,
-        '--connect',
-        server.connectString,
-      ])
-      await child.ended
+      const child = await runConclave(['status', cluster, '--connect', server.connectString])
       return child.stdout
     }
     try {

@@ -1,14 +1,12 @@
 import { once } from 'node:events'
 import { createServer, type Socket } from 'node:net'
-import { fileURLToPath } from 'node:url'
-import { eventually, freePort, TestProcess } from '@conclave/testing'
+import { eventually, freePort, type TestProcess } from '@conclave/testing'
 import { expect, onTestFinished, test } from 'vitest'
 import { TaskCluster } from '../cluster/support/task-cluster.ts'
-
-const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
+import { startConclave } from '../support/conclave.ts'
 
 function conclave({ connect }: TaskCluster, ...args: string[]): TestProcess {
-  const command = new TestProcess(process.execPath, [program, ...args, '--connect', connect])
+  const command = startConclave([...args, '--connect', connect])
   onTestFinished(async () => void (await command.kill()))
   return command
 }

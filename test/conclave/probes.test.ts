@@ -1,14 +1,13 @@
 import { execFileSync } from 'node:child_process'
-import { fileURLToPath } from 'node:url'
 import { connectCluster } from '@conclave/cluster'
 import { deferred, type LogFields } from '@conclave/core'
 import { startGateway } from '@conclave/gateway'
 import { serveRegistry } from '@conclave/registry'
-import { eventually, FaultProxy, TestProcess } from '@conclave/testing'
+import { eventually, FaultProxy } from '@conclave/testing'
 import { expect, onTestFinished, test } from 'vitest'
 import { TaskCluster } from '../cluster/support/task-cluster.ts'
+import { startConclave } from '../support/conclave.ts'
 
-const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
 const SERVES = 'the node serves probes'
 
 /** The answers to `/livez` and `/readyz`. */
@@ -43,7 +42,7 @@ function connectApplication(scene: TaskCluster, connect = scene.connect) {
 
 test(
   'probes - a node is live while it waits for the servers, fails a check or drains, but not ready',
-  { tags: ['quick'] },
+  { tags: ['ci'] },
   async () => {
     await using scene = await TaskCluster.start()
     const proxy = await proxyOf(scene)
@@ -134,7 +133,7 @@ test('probes - a wrong port and a port in use end the start', async () => {
 test.each([['join'], ['up', '--nodes', '1']])('probes - conclave %s serves them', async (...words) => {
   await using scene = await TaskCluster.start()
   const flags = ['--connect', scene.connect, '--health-port', '0', '--log-format', 'json']
-  const command = new TestProcess(process.execPath, [program, ...words, ...flags])
+  const command = startConclave([...words, ...flags])
   onTestFinished(async () => void (await command.kill()))
   await until(await eventually(() => /probes.*"port":(\d+)/.exec(command.stderr)?.[1]), READY)
   await command.terminate()

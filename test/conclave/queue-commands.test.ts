@@ -1,12 +1,10 @@
-import { setMaxListeners } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { eventually, TemporaryFolder } from '@conclave/testing'
 import { connectCluster, RetryLaterError } from 'conclave'
 import { testCluster, type TestCluster } from 'conclave/testing'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
-import { interruptSignal } from '../../packages/conclave/dist/cli/interrupt.js'
-import { main } from '../../packages/conclave/dist/cli/main.js'
+import { runConclave } from '../support/conclave.ts'
 
 const tasks = new URL('./support/timed-tasks.ts', import.meta.url)
 const DAY = 86_400_000
@@ -14,8 +12,6 @@ const folder = new TemporaryFolder()
 let local: TestCluster
 
 beforeAll(async () => {
-  // Each command listens until the end of its process. Here, they share this process.
-  setMaxListeners(0, process.stdout, interruptSignal())
   local = await testCluster({ tasks })
   vi.stubEnv('CONCLAVE_CONNECT', local.connect)
 })
@@ -26,21 +22,7 @@ afterAll(async () => {
   await folder.remove()
 })
 
-async function conclave(...words: string[]) {
-  const output = { stdout: '', stderr: '' }
-  const spies = (['stdout', 'stderr'] as const).map(name =>
-    vi.spyOn(process[name], 'write').mockImplementation((text, ...rest) => {
-      output[name] += String(text)
-      rest.find(each => typeof each === 'function')?.()
-      return true
-    }),
-  )
-  try {
-    return { code: await main(['node', 'conclave', ...words]), ...output }
-  } finally {
-    for (const spy of spies) spy.mockRestore()
-  }
-}
+const conclave = (...words: string[]) => runConclave(words)
 
 const queues = (...words: string[]) => conclave('queues', ...words)
 const add = async (...words: string[]) => (await queues('add', ...words)).stdout.trim()

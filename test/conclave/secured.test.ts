@@ -1,19 +1,18 @@
 import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { EmbeddedServer } from '@conclave/server'
-import { eventually, temporaryFolder, testCertificates, TestProcess } from '@conclave/testing'
+import { eventually, temporaryFolder, testCertificates, type TestProcess } from '@conclave/testing'
 import { afterAll, expect, test } from 'vitest'
+import { runConclave, startConclave } from '../support/conclave.ts'
 
-const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
 const folder = temporaryFolder()
 const path = (name: string): string => join(folder.path, name)
 
 afterAll(() => folder.remove())
 
 function conclave(args: readonly string[], env: Readonly<Record<string, string>> = {}): TestProcess {
-  return new TestProcess(process.execPath, [program, ...args], { cwd: folder.path, env })
+  return startConclave(args, { cwd: folder.path, env })
 }
 
 test('secured servers - every command takes its credentials and certificates from a file', async () => {
@@ -34,8 +33,8 @@ test('secured servers - every command takes its credentials and certificates fro
   const auth = [{ scheme: 'digest', auth: 'words:secret' }]
   writeFileSync(path('client.json'), JSON.stringify({ connect, tls, auth }))
 
-  const stranger = conclave(['status', '--client-config', 'stranger.json'])
-  expect(await stranger.ended).toMatchObject({ code: 1 })
+  const stranger = await runConclave(['status', '--client-config', 'stranger.json'], { cwd: folder.path })
+  expect(stranger).toMatchObject({ code: 1 })
   expect(stranger.stderr).toMatch(/the server requires authentication.*--client-config/)
 
   const options = ['--client-config', 'client.json']
@@ -44,10 +43,8 @@ test('secured servers - every command takes its credentials and certificates fro
   const env = { CONCLAVE_CLIENT_CONFIG: path('client.json') }
   const run = conclave(['run', 'tasks#double', '--input', 'tasks.mjs'], env)
   expect(await run.ended).toMatchObject({ code: 0 })
-  const status = conclave(['status', '--json', ...options])
-  await status.ended
-  const doctor = conclave(['doctor', ...options])
-  await doctor.ended
+  const status = await runConclave(['status', '--json', ...options], { cwd: folder.path })
+  const doctor = await runConclave(['doctor', ...options], { cwd: folder.path })
   expect(doctor.stderr).toMatch(/^Checked 1 server and \d\d znodes/m)
   // A busy test machine can have other problems.
   expect(doctor.stdout).not.toContain('Everybody who can connect')
@@ -74,8 +71,8 @@ test('protect - writes a private file with the connection and a new password, an
   )
   const open = ['--client-config', 'open/client.json']
   const run = async (...args: string[]): Promise<[number | null, string]> => {
-    const command = conclave(args)
-    return [(await command.ended).code, command.stderr]
+    const { code, stderr } = await runConclave(args, { cwd: folder.path })
+    return [code, stderr]
   }
   const node = conclave(['join', ...open])
   await eventually(() => node.stderr.includes('is the leader'), { what: 'a leader' })

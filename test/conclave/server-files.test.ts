@@ -1,7 +1,5 @@
-import { spawnSync } from 'node:child_process'
 import { mkdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { ZooKeeper } from '@conclave/client'
 import {
   ApacheZooKeeper,
@@ -12,12 +10,9 @@ import {
 } from '@conclave/testing'
 import type { SnapshotForm } from '@conclave/server'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { BIN, runConclave, startConclave } from '../support/conclave.ts'
 
-const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
-
-function conclave(...args: string[]): { status: number | null; stdout: string; stderr: string } {
-  return spawnSync(process.execPath, [program, ...args], { encoding: 'utf8' })
-}
+const conclave = (...args: string[]) => runConclave(args)
 
 function ndjson(text: string): Record<string, unknown>[] {
   return text
@@ -74,9 +69,9 @@ for (const { name, tags, start, forms } of SERVERS) {
     beforeAll(() => fill(logged))
     afterAll(() => folder.remove())
 
-    test('log - shows every transaction, its change and its session', () => {
-      const { status, stdout } = conclave('log', '--json', logged)
-      expect(status).toBe(0)
+    test('log - shows every transaction, its change and its session', async () => {
+      const { code, stdout } = await conclave('log', '--json', logged)
+      expect(code).toBe(0)
       const changes = ndjson(stdout).map(({ change }) => change)
       expect(changes).toEqual(
         expect.arrayContaining([
@@ -94,17 +89,17 @@ for (const { name, tags, start, forms } of SERVERS) {
         ]),
       )
       expect(stdout).not.toContain(Buffer.from('secret').toString('base64'))
-      const text = conclave('log', logged).stdout
+      const text = (await conclave('log', logged)).stdout
       expect(text).toMatch(/^0x2 .* \/a 6 bytes$/m)
-      const withData = conclave('log', '--json', '--with-data', logged).stdout
+      const withData = (await conclave('log', '--json', '--with-data', logged)).stdout
       expect(withData).toContain(Buffer.from('secret').toString('base64'))
     })
 
     test.each(forms)('snapshot - every znode, with its stat (%s)', async form => {
       const snapshotted = join(folder.path, form)
       await fill(snapshotted, form)
-      const { status, stdout } = conclave('snapshot', '--json', snapshotted)
-      expect(status).toBe(0)
+      const { code, stdout } = await conclave('snapshot', '--json', snapshotted)
+      expect(code).toBe(0)
       const [head, ...znodes] = ndjson(stdout)
       expect(head).toMatchObject({
         path: expect.stringMatching(form === 'none' ? /\/snapshot\.\w+$/ : new RegExp(`\\.${form}$`)),
@@ -118,7 +113,7 @@ for (const { name, tags, start, forms } of SERVERS) {
         version: 1,
         cversion: 2,
       })
-      expect(conclave('snapshot', snapshotted).stdout).toMatch(/^\/a {2}5 bytes {2}version 1 /m)
+      expect((await conclave('snapshot', snapshotted)).stdout).toMatch(/^\/a {2}5 bytes {2}version 1 /m)
     })
   })
 }
@@ -134,7 +129,7 @@ for (const { name, tags, start } of SERVERS) {
         await zk.create(path)
       }
       await create('/before')
-      const follower = new TestProcess(process.execPath, [program, 'log', '-f', '--json', dataDir])
+      const follower = startConclave(['log', '-f', '--json', dataDir])
       const paths = (): unknown[] =>
         ndjson(follower.stdout).flatMap(({ change }) => (change as { path?: string }).path ?? [])
       await eventually(() => paths().length === 1, { what: 'what was there' })
@@ -161,7 +156,7 @@ describe('log --follow', () => {
 
   test('a folder without a log - the command waits for the log, and ends if the folder is removed', async () => {
     mkdirSync(dataDir)
-    const follower = new TestProcess(process.execPath, [program, 'log', '--follow', dataDir])
+    const follower = startConclave(['log', '--follow', dataDir])
     await eventually(() => follower.stderr.includes('waiting for one'))
     const server = await EmbeddedServerProcess.start({ dataDir })
     const zk = await ZooKeeper.connect(server.connectString)
@@ -181,7 +176,7 @@ describe('log --follow', () => {
     await using server = await EmbeddedServerProcess.start()
     await using zk = await ZooKeeper.connect(server.connectString)
     const script = '"$0" "$1" log -f "$2" | head -n 1; echo "ended with ${PIPESTATUS[0]}"'
-    const args = ['-c', script, process.execPath, program, server.dataDir]
+    const args = ['-c', script, process.execPath, BIN, server.dataDir]
     const follower = new TestProcess('bash', args)
     let count = 0
     await eventually(async () => {
@@ -194,10 +189,10 @@ describe('log --follow', () => {
   test.each([
     ['no such folder', 'none'],
     ['a file', 'file'],
-  ])('%s - one sentence that names it', (_what, name) => {
+  ])('%s - one sentence that names it', async (_what, name) => {
     writeFileSync(join(folder.path, 'file'), 'x')
-    const { status, stderr } = conclave('log', '-f', join(folder.path, name))
-    expect(status).toBe(2)
+    const { code, stderr } = await conclave('log', '-f', join(folder.path, name))
+    expect(code).toBe(2)
     expect(stderr).toBe(
       `conclave: ${join(folder.path, name)} is no folder: --follow takes a data folder of ZooKeeper\n`,
     )
@@ -213,11 +208,11 @@ describe('invalid files', () => {
     ['a file', 'file', 'is a file; choose a folder'],
     ['no such log', 'log.1', 'cannot read'],
     ['a log that is none', 'log.2', 'it does not begin with ZKLG'],
-  ])('%s - one sentence that names it', (_what, name, sentence) => {
+  ])('%s - one sentence that names it', async (_what, name, sentence) => {
     writeFileSync(join(folder.path, 'file'), 'x')
     writeFileSync(join(folder.path, 'log.2'), 'x'.repeat(100))
-    const { status, stdout, stderr } = conclave('log', join(folder.path, name))
-    expect(status).not.toBe(0)
+    const { code, stdout, stderr } = await conclave('log', join(folder.path, name))
+    expect(code).not.toBe(0)
     expect(stdout).toBe('')
     expect(stderr.trimEnd().split('\n')).toEqual([expect.stringContaining(sentence)])
     expect(stderr).toContain(join(folder.path, name))
@@ -232,10 +227,10 @@ describe('invalid files', () => {
     await zk.detach()
     await server.kill()
     const log = join(dataDir, 'version-2', 'log.1')
-    const before = ndjson(conclave('log', '--json', log).stdout)
+    const before = ndjson((await conclave('log', '--json', log)).stdout)
     truncateSync(log, (before.at(-1)!['offset'] as number) + 20)
-    const { status, stdout, stderr } = conclave('log', '--json', log)
-    expect(status).toBe(0)
+    const { code, stdout, stderr } = await conclave('log', '--json', log)
+    expect(code).toBe(0)
     expect(ndjson(stdout)).toEqual(before.slice(0, -1))
     expect(stderr).toContain(`torn end behind offset ${before.at(-1)!['offset'] as number}`)
   })

@@ -11,6 +11,7 @@ import {
 import { ZooKeeper } from 'conclave'
 import { describe, expect, test } from 'vitest'
 import { LONG_SESSION } from '../support/engines.ts'
+import { BIN, startConclave } from '../support/conclave.ts'
 import {
   addressOf,
   connect,
@@ -20,7 +21,6 @@ import {
   isAlive,
   OPEN,
   path,
-  program,
   server,
   statusOf,
   useServerFolder,
@@ -34,12 +34,12 @@ describe('conclave server - restart', () => {
   test('restart - keeps the settings from any working folder, and options override them', async () => {
     mkdirSync(path('elsewhere'))
     writeFileSync(path('zoo.cfg'), 'dataDir=data\nclientPort=0\nadmin.enableServer=false\ntickTime=1500')
-    server('start', '--config', 'zoo.cfg', '-p', '0', '--log', 'server.log')
+    await server('start', '--config', 'zoo.cfg', '-p', '0', '--log', 'server.log')
     const first = addressOf('data')
     const zk = await connect('data')
     await zk.create('/a')
 
-    const restart = spawnSync(process.execPath, [program, 'server', 'restart', '-d', path('data')], {
+    const restart = spawnSync(process.execPath, [BIN, 'server', 'restart', '-d', path('data')], {
       cwd: path('elsewhere'),
       encoding: 'utf8',
     })
@@ -59,20 +59,20 @@ describe('conclave server - restart', () => {
     await zk.close()
 
     const port = await freePort()
-    expect(server('restart', '-d', 'data', '-p', String(port)).code).toBe(0)
+    expect((await server('restart', '-d', 'data', '-p', String(port))).code).toBe(0)
     expect(addressOf('data').port).toBe(port)
-    server('stop', '-d', 'data')
-    const dead = server('restart', '-d', 'data')
+    await server('stop', '-d', 'data')
+    const dead = await server('restart', '-d', 'data')
     expect(dead.stderr).not.toContain('Stopped')
-    expect(statusOf('-d', 'data')).toMatchObject({ state: 'running', port })
+    expect(await statusOf('-d', 'data')).toMatchObject({ state: 'running', port })
   })
 
   test("restart - with --apache-passwords clients get Apache's, until the next restart", async () => {
-    server('start', '-d', 'data', '-p', '0')
+    await server('start', '-d', 'data', '-p', '0')
     await using zk = await connect('data')
     const passwords = [zk.session.sessionPassword]
     for (const options of [['--apache-passwords'], []]) {
-      expect(server('restart', '-d', 'data', ...options).code).toBe(0)
+      expect((await server('restart', '-d', 'data', ...options)).code).toBe(0)
       await zk.sync('/')
       passwords.push(zk.session.sessionPassword)
     }
@@ -82,7 +82,7 @@ describe('conclave server - restart', () => {
   })
 
   test('restart - programs that use the folder continue, and do not start the server themselves', async () => {
-    server('start', '-d', 'data', '-p', '0')
+    await server('start', '-d', 'data', '-p', '0')
     const { port } = addressOf('data')
     const script = `
       import { ZooKeeper } from ${JSON.stringify(umbrella)}
@@ -99,7 +99,7 @@ describe('conclave server - restart', () => {
       user.line(line => Number(line) > sinceMs || undefined)
     for (let i = 0; i < 3; i++) {
       await nextRead()
-      const { code, stderr } = server('restart', '-d', 'data')
+      const { code, stderr } = await server('restart', '-d', 'data')
       expect({ code, stderr }).toMatchObject({ code: 0, stderr: expect.stringMatching(/^Stopped process/) })
     }
     await nextRead()
@@ -113,14 +113,14 @@ describe('conclave server - restart', () => {
     const { pid, host, port } = addressOf('data')
     killAtExit(pid)
     expect({ host, port }).toEqual({ host: path('data/conclave-server.sock'), port: 0 })
-    expect(server('status', '-d', 'data').stdout).toContain(`Address: ${host}\n`)
+    expect((await server('status', '-d', 'data')).stdout).toContain(`Address: ${host}\n`)
     expectFailure(
-      server('start', '-d', 'data', '-p', '0'),
+      await server('start', '-d', 'data', '-p', '0'),
       1,
       new RegExp(`process ${pid}, at ${host}; 'conclave server restart' gives`),
     )
 
-    const { stderr } = server('restart', '-d', 'data', '-p', '0')
+    const { stderr } = await server('restart', '-d', 'data', '-p', '0')
     expect(stderr).toMatch(/which listens on 127\.0\.0\.1:\d+\.$/m)
     expect(stderr).toContain(
       "Warning: only you could connect to this server before; after 'conclave server stop'",
@@ -135,9 +135,9 @@ describe('conclave server - restart', () => {
     async before => {
       await using zk = await ZooKeeper.connect(`embedded:${path('data')}`, LONG_SESSION)
       await zk.create('/mine', '', { mode: 'ephemeral' })
-      if (before === 'a port') server('restart', '-d', 'data', '-p', '0')
+      if (before === 'a port') await server('restart', '-d', 'data', '-p', '0')
       const old = addressOf('data')
-      expect(server('stop', '-d', 'data')).toMatchObject({ code: 0 })
+      expect(await server('stop', '-d', 'data')).toMatchObject({ code: 0 })
       expect(await zk.exists('/mine')).not.toBeNull()
       const { pid, host } = addressOf('data')
       killAtExit(pid)
@@ -148,7 +148,7 @@ describe('conclave server - restart', () => {
   test('death - programs that use the folder restart the server with its settings, or on the socket', async () => {
     writeFileSync(path('zoo.cfg'), 'dataDir=data\nadmin.enableServer=false\ntickTime=1500')
     const free = await freePort()
-    server('start', '--config', 'zoo.cfg', '-p', String(free))
+    await server('start', '--config', 'zoo.cfg', '-p', String(free))
     const kill = async (): Promise<void> => {
       const { pid } = addressOf('data')
       process.kill(pid, 'SIGKILL')
@@ -170,16 +170,16 @@ describe('conclave server - restart', () => {
     expect(host).toBe(path('data/conclave-server.sock'))
     expect(squatter.process.isRunning).toBe(true)
     await next.close()
-    server('stop', '-d', 'data')
+    await server('stop', '-d', 'data')
   })
 
   test('restart - moves a foreground server to the background', async () => {
     writeFileSync(path('zoo.cfg'), 'dataDir=data\nclientPort=0\nadmin.enableServer=false\ninitLimit=1')
-    const args = [program, 'server', '--config', 'zoo.cfg']
-    const foreground = new TestProcess(process.execPath, args, { cwd: folder.path })
+    const args = ['server', '--config', 'zoo.cfg']
+    const foreground = startConclave(args, { cwd: folder.path })
     await eventually(() => foreground.stderr.includes('Ctrl-C ends it'))
     expect(foreground.stderr).toMatch(/^Warning: initLimit has no effect/)
-    const { code, stderr } = server('restart', '-d', 'data')
+    const { code, stderr } = await server('restart', '-d', 'data')
     expect(code).toBe(0)
     expect(stderr).toMatch(/^Warning: initLimit has no effect/)
     expect(await foreground.ended).toEqual<ProcessEnd>({ code: 0, signal: null })
@@ -188,7 +188,7 @@ describe('conclave server - restart', () => {
 
   test('restart - refuses a server with unknown settings', async () => {
     await using library = await EmbeddedServerProcess.start()
-    const restart = server('restart', '-d', library.dataDir)
+    const restart = await server('restart', '-d', library.dataDir)
     expectFailure(restart, 2, new RegExp(`it is not known how .* was started \\(process ${library.pid}, at `))
     expect(library.process.isRunning).toBe(true)
   })

@@ -1,18 +1,16 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import {
   EmbeddedServerProcess,
   eventually,
   FaultProxy,
   freePort,
   TemporaryFolder,
-  TestProcess,
+  type TestProcess,
 } from '@conclave/testing'
 import { ZooKeeper } from 'conclave'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-
-const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
+import { startConclave } from '../support/conclave.ts'
 
 let server: EmbeddedServerProcess
 let folder: TemporaryFolder
@@ -39,7 +37,7 @@ afterAll(async () => {
 })
 
 function services(...args: readonly string[]): TestProcess {
-  return new TestProcess(process.execPath, [program, 'services', ...args], {
+  return startConclave(['services', ...args], {
     cwd: folder.path,
     env: { CONCLAVE_CONNECT: server.connectString, CONCLAVE_SESSION_TIMEOUT: '2s' },
   })
@@ -110,7 +108,7 @@ describe('conclave services', () => {
   )
 
   test.concurrent(
-    'serve --acl - other clients of ZooKeeper can read neither instances nor keys',
+    'serve --acl - other clients of ZooKeeper can read neither instances nor keys', { tags: ['quick'] },
     async ({ onTestFinished }) => {
       const auth = [{ scheme: 'digest', auth: 'registry:secret' }]
       writeFileSync(join(folder.path, 'client.json'), JSON.stringify({ auth }))

@@ -1,10 +1,9 @@
-import { fileURLToPath } from 'node:url'
 import type { ClusterView } from '@conclave/gateway'
 import { EmbeddedServerProcess, eventually, TestProcess } from '@conclave/testing'
 import { joinCluster, startGateway } from 'conclave'
 import { expect, onTestFinished, test } from 'vitest'
+import { BIN } from '../support/conclave.ts'
 
-const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
 const tasks = new URL('../cluster/support/tasks.js', import.meta.url)
 const otherHost = new URL('./support/other-host.js', import.meta.url).href
 
@@ -12,7 +11,7 @@ test('stand-in - status and the gateway name it, and show the progress of jobs',
   await using server = await EmbeddedServerProcess.start()
   const connect = server.connectString
   const run = (...args: string[]) =>
-    new TestProcess(process.execPath, ['--import', otherHost, program, ...args], {
+    new TestProcess(process.execPath, ['--import', otherHost, BIN, ...args], {
       env: { CONCLAVE_CONNECT: connect },
     })
   const leader = run('join', '--id', 'a', '--session-timeout', '40s')

@@ -10,23 +10,18 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { nodeDisk, type Disk } from '@conclave/core'
-import { eventually, temporaryFolder, TestProcess } from '@conclave/testing'
+import { eventually, temporaryFolder } from '@conclave/testing'
 import { connectCluster, EmbeddedEngine, joinCluster } from 'conclave'
 import { expect, test } from 'vitest'
 import { all, TaskCluster } from '../cluster/support/task-cluster.ts'
+import { runConclave, startConclave } from '../support/conclave.ts'
 
-const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
 const NODE = { tasks: new URL('../cluster/support/queue-tasks.js', import.meta.url), slots: 2, threads: 1 }
 const LARGE = randomBytes(225_000).toString('base64')
 const LATER = { delayMs: 86_400_000 }
 
-async function conclave(connect: string, ...args: string[]) {
-  const command = new TestProcess(process.execPath, [program, ...args, '--connect', connect])
-  const { code } = await command.ended
-  return { code, stdout: command.stdout, stderr: command.stderr }
-}
+const conclave = (connect: string, ...args: string[]) => runConclave([...args, '--connect', connect])
 
 /** The disk of a host that has `actual` mounted at `path`. */
 function hostWith(path: string, actual: string): { disk: Disk } {
@@ -41,7 +36,7 @@ function hostWith(path: string, actual: string): { disk: Disk } {
 const joinWith = (scene: TaskCluster, disk: string) => scene.join({ ...NODE, valuesFolder: scene.path(disk) })
 const untilLeads = (node: { role: string }) => eventually(() => node.role === 'leader', { what: 'a leader' })
 
-test('store - keeps large values without any node, and beyond the loss of all disks', async () => {
+test('store - keeps large values without any node, and beyond the loss of all disks', { tags: ['quick'] }, async () => {
   await using scene = await TaskCluster.start()
   const { cluster } = scene
   await cluster.store.set(scene.path('store'))
@@ -198,9 +193,9 @@ test('store - a worker that leads sets its option, and a full queue without a st
 test('conclave run - leaves no object of its own cluster in the default store', async () => {
   await using folder = temporaryFolder()
   writeFileSync(join(folder.path, 'tasks.mjs'), "export const large = () => 'x'.repeat(400_000)")
-  const args = [program, 'run', './tasks.mjs#large', '--input', 'tasks.mjs', '--nodes', '1']
+  const args = ['run', './tasks.mjs#large', '--input', 'tasks.mjs', '--nodes', '1']
   const env = { ...process.env, XDG_DATA_HOME: folder.path }
-  const run = new TestProcess(process.execPath, args, { cwd: folder.path, env })
+  const run = startConclave(args, { cwd: folder.path, env })
   const { code } = await run.ended
   const data = join(folder.path, 'conclave', readdirSync(join(folder.path, 'conclave'))[0]!)
   await new EmbeddedEngine(data).stop()

@@ -6,8 +6,8 @@ import { EmbeddedServerProcess, eventually, freePort } from '@conclave/testing'
 import { connectCluster } from 'conclave'
 import { expect, test } from 'vitest'
 import { root } from '../architecture/repository.ts'
-import { BIN } from '../hub/support/command.ts'
 import { Project } from '../install/project.ts'
+import { BIN } from '../support/conclave.ts'
 
 function projectWith(files: Record<string, string>): Project {
   const project = new Project()

@@ -1,15 +1,14 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { fileURLToPath, pathToFileURL } from 'node:url'
+import { pathToFileURL } from 'node:url'
 import { connectCluster, joinCluster, type ClusterNode } from '@conclave/cluster'
 import { startGateway } from '@conclave/gateway'
-import { EmbeddedServerProcess, eventually, TestProcess } from '@conclave/testing'
+import { EmbeddedServerProcess, eventually } from '@conclave/testing'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { runConclave, startConclave } from '../support/conclave.ts'
 
 // What the command line and the HTTP API say about the code of nodes, about waiting jobs, and about failures.
-
-const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
 
 const FAILING = `export function fail() {
   const cause = Object.assign(new Error('refused'), { code: 'ECONNREFUSED', port: 81 })
@@ -32,20 +31,12 @@ function project(files: Record<string, string>) {
   const write = (name: string, text: string): void => writeFileSync(join(folder, name), text)
   for (const [name, text] of Object.entries(files)) write(name, text)
   const target = { connect: server.connectString, cluster: `code-${++clusters}` }
-  const start = (...args: string[]): TestProcess =>
-    new TestProcess(process.execPath, [program, ...args, '--cluster', target.cluster], {
-      cwd: folder,
-      env: { CONCLAVE_CONNECT: target.connect },
-    })
+  const options = { cwd: folder, env: { CONCLAVE_CONNECT: target.connect } }
   return {
     folder,
     write,
-    start,
-    async conclave(...args: string[]) {
-      const command = start(...args)
-      const { code } = await command.ended
-      return { code, stdout: command.stdout, stderr: command.stderr }
-    },
+    start: (...args: string[]) => startConclave([...args, '--cluster', target.cluster], options),
+    conclave: (...args: string[]) => runConclave([...args, '--cluster', target.cluster], options),
     async join(nodeId: string, ...modules: string[]): Promise<ClusterNode> {
       const tasks = modules.map(name => pathToFileURL(join(folder, name)))
       const node = await joinCluster({ ...target, nodeId, tasks, workWhileLeading: false, slots: 1 })
@@ -160,8 +151,8 @@ test.each([
   ['tasks.mjs', 'export default { get: () => 1 }'],
 ])('check - the command finds the functions of %s as a node does', async (name, text) => {
   const { folder } = project({ [name]: text })
-  const args = [program, 'run', `./${name}#typo`, '--input', name]
-  const command = new TestProcess(process.execPath, args, { cwd: folder })
+  const args = ['run', `./${name}#typo`, '--input', name]
+  const command = startConclave(args, { cwd: folder })
   await command.ended
   expect(command.stderr).toContain("has no function 'typo': it exports get\n")
 })

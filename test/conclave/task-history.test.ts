@@ -1,4 +1,3 @@
-import { setMaxListeners } from 'node:events'
 import { join } from 'node:path'
 import { currentActor, type LogFields } from '@conclave/core'
 import { startGateway } from '@conclave/gateway'
@@ -6,8 +5,7 @@ import { TemporaryFolder } from '@conclave/testing'
 import { connectCluster, joinCluster, type Cluster, type HandlerContext } from 'conclave'
 import { inMemoryServer } from 'conclave/testing'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
-import { interruptSignal } from '../../packages/conclave/dist/cli/interrupt.js'
-import { main } from '../../packages/conclave/dist/cli/main.js'
+import { runConclave } from '../support/conclave.ts'
 
 const tasks = new URL('./support/payment-tasks.js', import.meta.url)
 const folder = new TemporaryFolder()
@@ -19,8 +17,6 @@ let cluster: Cluster
 
 /** Runs the tasks, and then replaces the only node. So the tests see nothing but what is durable. */
 beforeAll(async () => {
-  // Each command listens until the end of its process. Here, they share this process.
-  setMaxListeners(0, process.stdout, interruptSignal())
   server = await inMemoryServer()
   const connect = server.connectString
   vi.stubEnv('CONCLAVE_CONNECT', connect)
@@ -59,20 +55,8 @@ afterAll(async () => {
 })
 
 async function conclave(...words: string[]): Promise<string> {
-  let output = ''
-  const spies = [process.stdout, process.stderr].map(stream =>
-    vi.spyOn(stream, 'write').mockImplementation((text, ...rest) => {
-      output += String(text)
-      rest.find(each => typeof each === 'function')?.()
-      return true
-    }),
-  )
-  try {
-    await main(['node', 'conclave', ...words])
-    return output
-  } finally {
-    for (const spy of spies) spy.mockRestore()
-  }
+  const { stdout, stderr } = await runConclave(words)
+  return stdout + stderr
 }
 
 const queues = (...words: string[]) => conclave('queues', ...words)

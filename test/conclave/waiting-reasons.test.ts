@@ -1,14 +1,12 @@
 import { createServer } from 'node:net'
-import { fileURLToPath } from 'node:url'
-import { eventually, freePort, TestProcess } from '@conclave/testing'
+import { eventually, freePort } from '@conclave/testing'
 import { expect, onTestFinished, test } from 'vitest'
-
-const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
+import { startConclave } from '../support/conclave.ts'
 
 test('a command that waits for a server - tells a new reason, and does not repeat it', async () => {
   const port = await freePort()
   const args = ['status', '--connect', `127.0.0.1:${port}`, '--session-timeout', '2m']
-  const status = new TestProcess(process.execPath, [program, ...args])
+  const status = startConclave(args)
   onTestFinished(async () => void (await status.kill()))
   const line = (reason: string) => `Waiting: cannot connect yet to 127.0.0.1:${port} (${reason}).\n`
   await eventually(() => status.stderr.includes(line('ECONNREFUSED')))

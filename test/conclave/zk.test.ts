@@ -1,14 +1,10 @@
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname } from 'node:path'
-import { fileURLToPath } from 'node:url'
-import { EmbeddedServerProcess, eventually, findZooKeeper, killAtExit } from '@conclave/testing'
+import { EmbeddedServerProcess, eventually, findZooKeeper } from '@conclave/testing'
 import { ZooKeeper } from 'conclave'
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
-
-const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
+import { BIN, runConclave, runProcess, type Ended } from '../support/conclave.ts'
 
 let server: EmbeddedServerProcess
 let zk: ZooKeeper
@@ -25,34 +21,17 @@ afterAll(async () => {
   await server.close()
 })
 
-interface Ended {
-  readonly code: number | null
-  readonly stdout: string
-  readonly stderr: string
-}
-
-async function run(command: string, args: readonly string[], input = ''): Promise<Ended> {
-  const child = spawn(command, args, { stdio: 'pipe' })
-  killAtExit(child.pid!)
-  const output = { stdout: '', stderr: '' }
-  child.stdout.setEncoding('utf8').on('data', (text: string) => (output.stdout += text))
-  child.stderr.setEncoding('utf8').on('data', (text: string) => (output.stderr += text))
-  child.stdin.end(input)
-  const [code] = (await once(child, 'close')) as [number | null]
-  return { code, ...output }
-}
-
 function linesOf(text: string): string[] {
   return text.split('\n').toSorted()
 }
 
 /** Runs a command whose errors appear on standard output, in their place. */
 function runMerged(command: readonly string[], input: string): Promise<Ended> {
-  return run('sh', ['-c', 'exec "$@" 2>&1', 'sh', ...command], input)
+  return runProcess(['sh', '-c', 'exec "$@" 2>&1', 'sh', ...command], { input })
 }
 
 function conclaveZk(args: readonly string[], input = ''): Promise<Ended> {
-  return run(process.execPath, [program, 'zk', '--connect', server.connectString, ...args], input)
+  return runConclave(['zk', '--connect', server.connectString, ...args], { input })
 }
 
 /** Operations in an order in which each finds what it needs. Those that must fail begin with `!`. */
@@ -142,7 +121,7 @@ test('zk - each operation prints what zkCli prints', { tags: ['apache-zookeeper'
   const results: Ended[] = []
   for (const command of [
     [java, ...options, ...main],
-    [process.execPath, program, 'zk', '-c', server.connectString],
+    [process.execPath, BIN, 'zk', '-c', server.connectString],
   ]) {
     await zk.create('/marker', '=====')
     results.push(await runMerged(command, script))
@@ -165,7 +144,7 @@ test('zk - each operation prints what zkCli prints', { tags: ['apache-zookeeper'
 describe('single operations', () => {
   test(
     'json - data that are no text arrive as base64, and numbers of 64 bits as text',
-    { tags: ['quick'] },
+    { tags: ['ci'] },
     async () => {
       await zk.create('/test', Buffer.from([0xff, 0]))
       const { stdout, code } = await conclaveZk(['get', '--json', '/test'])
@@ -216,25 +195,25 @@ describe('single operations', () => {
   test('completion - the tab key completes the paths of znodes in bash', async () => {
     await zk.create('/test')
     const script = `
-      conclave() { "${process.execPath}" "${program}" "$@"; }
+      conclave() { "${process.execPath}" "${BIN}" "$@"; }
       source <(conclave completion bash)
       COMP_WORDS=(conclave zk --connect ${server.connectString} get /te) COMP_CWORD=5
       _conclave
       echo "$COMPREPLY"`
-    expect((await run('bash', ['-c', script])).stdout).toBe('/test\n')
+    expect((await runProcess(['bash', '-c', script])).stdout).toBe('/test\n')
   })
 
   test('edit - stores the text, unless somebody else has changed the znode meanwhile', async () => {
     await zk.create('/test', 'old')
     const edit = (editor: string): Promise<Ended> => {
-      const env = ['env', '-u', 'VISUAL', `EDITOR=${editor}`, process.execPath, program]
-      return run(env[0]!, [...env.slice(1), 'zk', '--connect', server.connectString, 'edit', '/test'])
+      const env = ['env', '-u', 'VISUAL', `EDITOR=${editor}`, process.execPath, BIN]
+      return runProcess([...env, 'zk', '--connect', server.connectString, 'edit', '/test'])
     }
     // Like most editors, this one ends the last line.
     expect((await edit('echo new >')).stdout).toBe('/test has version 1 now.\n')
     expect(String((await zk.getData('/test')).data)).toBe('new')
     expect((await edit('true')).stdout).toBe('Nothing has changed.\n')
-    const other = `${process.execPath} ${program} zk --connect ${server.connectString} set /test theirs`
+    const other = `${process.execPath} ${BIN} zk --connect ${server.connectString} set /test theirs`
     const { code, stderr } = await edit(`${other}; echo mine >`)
     expect(code).toBe(1)
     const [, file = ''] =

@@ -6,8 +6,8 @@ import { eventually, temporaryFolder } from '@conclave/testing'
 import { checkBackup, startGateway } from 'conclave'
 import { expect, test } from 'vitest'
 import { readText } from '../architecture/repository.ts'
-import { BIN } from '../hub/support/command.ts'
 import { hubScene } from '../hub/support/scene.ts'
+import { BIN } from '../support/conclave.ts'
 import { shell } from './support/guides.ts'
 
 /** It holds three backups of 1 MB. */

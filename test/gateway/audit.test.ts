@@ -1,16 +1,15 @@
 import { hostname, userInfo } from 'node:os'
-import { fileURLToPath } from 'node:url'
 import { inspect } from 'node:util'
 import { startGateway } from '@conclave/gateway'
 import { Config } from '@conclave/recipes'
 import { serveRegistry } from '@conclave/registry'
-import { eventually, TestProcess } from '@conclave/testing'
+import { eventually, type TestProcess } from '@conclave/testing'
 import { actingAs, connectCluster } from 'conclave'
 import { expect, onTestFinished, test } from 'vitest'
 import { all, TaskCluster } from '../cluster/support/task-cluster.ts'
+import { runConclave, startConclave } from '../support/conclave.ts'
 import { headersOf, KeptLog, TOKENS, writeTokens, type Holder } from './support/tokens.ts'
 
-const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
 const ME = `${userInfo().username}@${hostname()}`
 const NODE = { tasks: new URL('./support/queue-tasks.js', import.meta.url) }
 
@@ -175,8 +174,7 @@ test('audit - the registry logs changes but no heartbeats, and a revocation ends
 
 test('audit - a leader of the command line prints who has run a command', async () => {
   await using scene = await TaskCluster.start()
-  const start = (...words: string[]): TestProcess =>
-    new TestProcess(process.execPath, [program, ...words, '--connect', scene.connect])
+  const start = (...words: string[]): TestProcess => startConclave([...words, '--connect', scene.connect])
   const leader = start('join')
   onTestFinished(async () => void (await leader.kill()))
   await eventually(() => leader.stderr.includes('is the leader'))
@@ -189,7 +187,7 @@ test('audit - conclave zk leaves a line for each change, without its data', asyn
   await using scene = await TaskCluster.start()
   await scene.cluster.scale(1)
   const zk = async (...args: string[]): Promise<unknown> =>
-    (await new TestProcess(process.execPath, [program, 'zk', ...args, '--connect', scene.connect]).ended).code
+    (await runConclave(['zk', ...args, '--connect', scene.connect])).code
   // This line waits for a leader, because the znode is in the cluster.
   expect(await zk('create', '/conclave/default/note', 'confidential')).toBe(0)
   await scene.join(NODE)

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { chmodSync, mkdirSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from 'node:fs'
@@ -10,8 +12,8 @@ import { startGateway } from '@conclave/gateway'
 import { EmbeddedServerProcess, eventually, TemporaryFolder, TestProcess } from '@conclave/testing'
 import { EmbeddedEngine } from 'conclave'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { BIN } from '../support/conclave.ts'
 
-const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
 const example = fileURLToPath(new URL('../../examples/dist/search/main.js', import.meta.url))
 const tasks = fileURLToPath(new URL('../cluster/support/tasks.js', import.meta.url))
 
@@ -132,7 +134,7 @@ describe('commands', () => {
   test('up - another user gets in nowhere, except with the token of the environment', asRoot, async () => {
     const data = join(folder.path, 'data')
     onTestFinished(() => new EmbeddedEngine(data).stop())
-    const args = [program, 'up', '--nodes', '1', '--slots', '1', '--tasks', tasks, '--data-dir', data]
+    const args = [BIN, 'up', '--nodes', '1', '--slots', '1', '--tasks', tasks, '--data-dir', data]
     const up = start(args, { CONCLAVE_DASHBOARD_TOKEN: 'the-secret' })
     const url = await printed(up, ADDRESS)
     expect(await readAndWrite(url)).toEqual(ALLOWED)
@@ -153,7 +155,7 @@ describe('commands', () => {
   })
 
   test('dashboard - a terminal shows the token for other users, and a log does not', asRoot, async () => {
-    const args = [program, 'dashboard', '--connect', server.connectString]
+    const args = [BIN, 'dashboard', '--connect', server.connectString]
     const [logged, shown] = [
       start(args, { CONCLAVE_DASHBOARD_TOKEN: '' }),
       start([...ON_A_TERMINAL, ...args]),
@@ -168,7 +170,7 @@ describe('commands', () => {
   })
 
   test('dashboard - with only a read token, writes need the token that it prints', async () => {
-    const args = [program, 'dashboard', '--connect', server.connectString]
+    const args = [BIN, 'dashboard', '--connect', server.connectString]
     const url = await printed(start(args, { CONCLAVE_DASHBOARD_READ_TOKEN: 'r' }), ADDRESS)
     expect(await readAndWrite(url)).toEqual(REFUSED)
     expect(await readAndWrite(url, 'r')).toEqual(READS)

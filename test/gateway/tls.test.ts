@@ -6,15 +6,14 @@ import { get } from 'node:https'
 import { connect as connectTcp } from 'node:net'
 import { join } from 'node:path'
 import { connect } from 'node:tls'
-import { fileURLToPath } from 'node:url'
 import { startGateway } from '@conclave/gateway'
 import { serveRegistry } from '@conclave/registry'
-import { eventually, testCertificates, TestProcess } from '@conclave/testing'
+import { eventually, testCertificates } from '@conclave/testing'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { TaskCluster } from '../cluster/support/task-cluster.ts'
+import { startConclave } from '../support/conclave.ts'
 import { headersOf, KeptLog, TOKENS, writeTokens } from './support/tokens.ts'
 
-const program = fileURLToPath(new URL('../../packages/conclave/bin/conclave.js', import.meta.url))
 const { authority, server, elsewhere, client } = testCertificates()
 
 let scene: TaskCluster
@@ -144,13 +143,7 @@ test.each([
       '--tls-key',
       keyFile,
     ]
-    const command = new TestProcess(process.execPath, [
-      program,
-      ...words,
-      ...files,
-      '--connect',
-      scene.connect,
-    ])
+    const command = startConclave([...words, ...files, '--connect', scene.connect])
     onTestFinished(async () => void (await command.kill()))
     const url = await eventually(() => /is at (https:\/\/[\d.:]+).*\n/.exec(command.stderr)?.[1])
     expect((await ask(`${url}${path}`, headersOf('support'), 'DELETE')).statusCode).toBe(403)

@@ -4,7 +4,8 @@ import { fileURLToPath } from 'node:url'
 import { eventually, freePort, temporaryFolder, TestProcess } from '@conclave/testing'
 import { connectCluster, EmbeddedEngine } from 'conclave'
 import { expect, test } from 'vitest'
-import { BIN, conclave, disposable, start } from './support/command.ts'
+import { BIN } from '../support/conclave.ts'
+import { conclave, disposable, start } from './support/command.ts'
 import { hubScene, TASKS } from './support/scene.ts'
 
 const serving = hub => eventually(() => /The hub serves/.test(hub.stderr + hub.stdout))

@@ -9,7 +9,8 @@ import { expect, onTestFailed, test } from 'vitest'
 import { HUBS, QUICK_JAVA, ThreeHubs } from '../../bench/support/three-hubs.ts'
 import { IS_FULL_SIZE } from '../docs/limits/support/scene.ts'
 import { fillDiskOf } from '../support/full-disk.ts'
-import { BIN, conclave } from './support/command.ts'
+import { BIN } from '../support/conclave.ts'
+import { conclave } from './support/command.ts'
 import { all, hubScene } from './support/scene.ts'
 
 const BALLAST = new URL('./support/ballast.mjs', import.meta.url).href

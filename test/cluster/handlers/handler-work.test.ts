@@ -1,14 +1,13 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { deferred } from '@conclave/core'
 import { startGateway } from '@conclave/gateway'
-import { EmbeddedServerProcess, eventually, temporaryFolder, TestProcess } from '@conclave/testing'
+import { EmbeddedServerProcess, eventually, temporaryFolder } from '@conclave/testing'
 import { connectCluster, joinCluster } from 'conclave'
 import { expect, onTestFinished, test } from 'vitest'
 import { all, hubScene, TASKS } from '../../hub/support/scene.ts'
+import { BIN, runConclave } from '../../support/conclave.ts'
 
-const PROGRAM = fileURLToPath(new URL('../../../packages/conclave/bin/conclave.js', import.meta.url))
 const LARGE = 'ü'.repeat(700_000)
 const twice = value => value + value
 const valuesOf = async job =>
@@ -95,13 +94,13 @@ test('handlers - the command line and HTTP reach them under any name', async () 
   const name = 'user/created #17'
   await cluster.queue('q').work({ [name]: (_, { task }) => task }, options)
   const conclave = async (...words: string[]) => {
-    const command = new TestProcess(process.execPath, [PROGRAM, ...words, '--connect', connect])
-    expect((await command.ended).code, command.stderr).toBe(0)
+    const command = await runConclave([...words, '--connect', connect])
+    expect(command.code, command.stderr).toBe(0)
     return command.stdout
   }
   const json = JSON.stringify(name)
   expect(await conclave('call', name)).toContain(json)
-  expect(await conclave('run', name, '--input', PROGRAM)).toContain(json)
+  expect(await conclave('run', name, '--input', BIN)).toContain(json)
   expect(
     await cluster.task((await conclave('queues', 'add', 'q', name, '--input', '1')).trim()).result(),
   ).toBe(name)

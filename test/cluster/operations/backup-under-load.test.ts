@@ -1,7 +1,6 @@
 import { execFile } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { eventually, TemporaryFolder } from '@conclave/testing'
 import {
@@ -14,8 +13,8 @@ import {
 } from 'conclave'
 import { expect, test } from 'vitest'
 import { apacheZooKeeper, embeddedServer } from '../../support/engines.ts'
+import { BIN } from '../../support/conclave.ts'
 
-const COMMAND = fileURLToPath(new URL('../../../packages/conclave/bin/conclave.js', import.meta.url))
 const NODE = {
   tasks: new URL('../support/restore-tasks.js', import.meta.url),
   slots: 32,
@@ -27,7 +26,7 @@ const NODE = {
 async function conclave(...words: string[]): Promise<BackupInfo> {
   const { stdout } = await promisify(execFile)(process.execPath, [
     '--max-old-space-size=48',
-    COMMAND,
+    BIN,
     ...words,
     '--json',
   ])

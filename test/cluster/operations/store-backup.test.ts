@@ -2,11 +2,10 @@ import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { checkBackup, findDamage, repairCluster } from '@conclave/cluster'
 import { deferred } from '@conclave/core'
 import { EmbeddedServer } from '@conclave/server'
-import { ApacheZooKeeper, eventually, freePort, temporaryFolder, TestProcess } from '@conclave/testing'
+import { ApacheZooKeeper, eventually, freePort, temporaryFolder } from '@conclave/testing'
 import { connectCluster, EmbeddedEngine, joinCluster } from 'conclave'
 import { expect, test, vi } from 'vitest'
 import { S3Server } from '../../../bench/support/s3-server.ts'
@@ -20,13 +19,11 @@ import {
   type Backlog,
 } from '../support/shelved-scene.ts'
 import { TaskCluster } from '../support/task-cluster.ts'
-
-const program = fileURLToPath(new URL('../../../packages/conclave/bin/conclave.js', import.meta.url))
+import { BIN, runConclave } from '../../support/conclave.ts'
 
 async function conclave(connect: string, ...args: string[]): Promise<string> {
-  const command = new TestProcess(process.execPath, [program, ...args, '--connect', connect])
-  await command.ended
-  return command.stdout + command.stderr
+  const { stdout, stderr } = await runConclave([...args, '--connect', connect])
+  return stdout + stderr
 }
 
 async function startWithStore(): Promise<TaskCluster> {
@@ -284,7 +281,7 @@ test(
         valuesFolder: join(path, '..', 'values'),
       })
     const run = (...args: string[]): string =>
-      execFileSync(process.execPath, [program, 'ensemble', ...args], { stdio: 'pipe' }).toString()
+      execFileSync(process.execPath, [BIN, 'ensemble', ...args], { stdio: 'pipe' }).toString()
     let backlog: Backlog
     {
       await using node = await joinOn(data)

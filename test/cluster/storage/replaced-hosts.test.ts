@@ -2,12 +2,12 @@ import { readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { connectCluster, joinCluster, type Cluster, type Job } from '@conclave/cluster'
-import { EmbeddedServerProcess, eventually, TemporaryFolder, TestProcess } from '@conclave/testing'
+import { EmbeddedServerProcess, eventually, TemporaryFolder, type TestProcess } from '@conclave/testing'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { startConclave } from '../../support/conclave.ts'
 
 type Tasks = typeof import('../support/tasks.js')
 
-const program = fileURLToPath(new URL('../../../packages/conclave/bin/conclave.js', import.meta.url))
 const tasks = new URL('../support/tasks.js', import.meta.url)
 /** The task returns its input. These are small enough for a segment as inputs, and too large as results. */
 const VALUES = Array.from({ length: 8 }, (_, i) => String(i).repeat(400_000))
@@ -50,15 +50,7 @@ test('large values - all results survive when three hosts are replaced in turn',
   const start = (host: number): TestProcess => {
     const where = ['--host', addressOf(host), '--values-folder', folderOf('rolling', host)]
     const what = ['--connect', server.connectString, '--cluster', 'rolling', '--tasks', fileURLToPath(tasks)]
-    const node = new TestProcess(process.execPath, [
-      program,
-      'join',
-      '--no-work-while-leading',
-      '--slots',
-      '1',
-      ...what,
-      ...where,
-    ])
+    const node = startConclave(['join', '--no-work-while-leading', '--slots', '1', ...what, ...where])
     onTestFinished(async () => void (await node.kill()))
     return node
   }

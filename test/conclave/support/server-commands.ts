@@ -1,14 +1,11 @@
-import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { isStillRunning } from '@conclave/core'
 import { eventually, killAtExit, TemporaryFolder } from '@conclave/testing'
 import { ZooKeeper } from 'conclave'
 import { afterEach, beforeEach, expect } from 'vitest'
 import { LONG_SESSION } from '../../support/engines.ts'
-
-export const program = fileURLToPath(new URL('../../../packages/conclave/bin/conclave.js', import.meta.url))
+import { runConclave, type Ended } from '../../support/conclave.ts'
 
 export let folder: TemporaryFolder
 export const path = (name: string): string => join(folder.path, name)
@@ -21,21 +18,12 @@ export function endWithTest(pid: number): void {
   started.push({ pid, forget: killAtExit(pid) })
 }
 
-interface Ended {
-  readonly code: number | null
-  readonly stdout: string
-  readonly stderr: string
-}
-
 /** Runs a command of `conclave server` to its end. If it starts a server, the server ends with the test. */
-export function server(...args: string[]): Ended {
-  const { status, stdout, stderr } = spawnSync(process.execPath, [program, 'server', ...args], {
-    cwd: folder.path,
-    encoding: 'utf8',
-  })
-  const pid = /^Started process (\d+)/m.exec(stderr)?.[1]
+export async function server(...args: string[]): Promise<Ended> {
+  const ended = await runConclave(['server', ...args], { cwd: folder.path })
+  const pid = /^Started process (\d+)/m.exec(ended.stderr)?.[1]
   if (pid !== undefined) endWithTest(Number(pid))
-  return { code: status, stdout, stderr }
+  return ended
 }
 
 interface Address {
@@ -44,8 +32,10 @@ interface Address {
   readonly port: number
 }
 
-export function statusOf(...args: string[]): Address & { readonly state: string } {
-  return JSON.parse(server('status', '--json', ...args).stdout) as Address & { readonly state: string }
+export async function statusOf(...args: string[]): Promise<Address & { readonly state: string }> {
+  return JSON.parse((await server('status', '--json', ...args)).stdout) as Address & {
+    readonly state: string
+  }
 }
 
 /** Reads the server's own file, which is much faster than a command. */
@@ -53,7 +43,7 @@ export function addressOf(dataDir: string): Address {
   return JSON.parse(read(`${dataDir}/conclave-server.json`)) as Address
 }
 
-/** The session must survive commands, because they block this process. */
+/** The session must survive a restart of the server. */
 export function connect(dataDir: string): Promise<ZooKeeper> {
   const { host, port } = addressOf(dataDir)
   return ZooKeeper.connect(`${host}:${port}`, LONG_SESSION)

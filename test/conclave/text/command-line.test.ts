@@ -1,23 +1,13 @@
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { Readable } from 'node:stream'
-import { fileURLToPath } from 'node:url'
-import {
-  EmbeddedServerProcess,
-  eventually,
-  killAtExit,
-  temporaryFolder,
-  TestProcess,
-} from '@conclave/testing'
+import { EmbeddedServerProcess, eventually, temporaryFolder, type TestProcess } from '@conclave/testing'
 import { connectCluster, ServiceRegistry, type Cluster } from 'conclave'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { AWKWARD_NAMES, AWKWARD_ZNODE_NAMES, TERMINAL_CONTROL } from '../../support/awkward-names.ts'
+import { BIN, runConclave, runProcess, startConclave, type RunOptions } from '../../support/conclave.ts'
 
 // The command line with input as people save it, and with names that could act as commands.
 
-const program = fileURLToPath(new URL('../../../packages/conclave/bin/conclave.js', import.meta.url))
 const folder = temporaryFolder()
 const AWKWARD = AWKWARD_NAMES.join(' ')
 
@@ -45,7 +35,7 @@ beforeAll(async () => {
     '--labels',
     `gpu, ssd, ${AWKWARD}`,
   ]
-  up = new TestProcess(process.execPath, [program, ...args], { cwd: folder.path })
+  up = startConclave(args, { cwd: folder.path })
   await eventually(() => expect(up.stderr).toContain('The dashboard is at'))
   cluster = await connectCluster({ connect: server.connectString })
 })
@@ -62,28 +52,9 @@ function write(name: string, content: string | Buffer) {
   return join(folder.path, name)
 }
 
-async function run(
-  command: string[],
-  input: string | Buffer | Iterable<Buffer> = '',
-  { cwd = folder.path, env = {} } = {},
-) {
-  const child = spawn(command[0]!, command.slice(1), {
-    cwd,
-    env: { ...process.env, CONCLAVE_CONNECT: server.connectString, ...env },
-  })
-  const forget = killAtExit(child.pid!)
-  const output = { stdout: '', stderr: '' }
-  child.stdout.setEncoding('utf8').on('data', (text: string) => (output.stdout += text))
-  child.stderr.setEncoding('utf8').on('data', (text: string) => (output.stderr += text))
-  // A command that refuses its input stops reading.
-  Readable.from(input).pipe(child.stdin.on('error', () => {}))
-  const [code] = (await once(child, 'close')) as [number]
-  forget()
-  return { code, ...output }
+function conclave(args: string[], input: RunOptions['input'] = '', { cwd = folder.path, env = {} } = {}) {
+  return runConclave(args, { input, cwd, env: { CONCLAVE_CONNECT: server.connectString, ...env } })
 }
-
-const conclave = (args: string[], ...rest: [Parameters<typeof run>[1]?, Parameters<typeof run>[2]?]) =>
-  run([process.execPath, program, ...args], ...rest)
 
 function refusal(text: string) {
   return {
@@ -183,13 +154,10 @@ describe('config', () => {
   })
 
   test('arguments - one that is not UTF-8 is refused where the system shows its bytes', async () => {
-    const { stderr } = await run([
-      'sh',
-      '-c',
-      `"$0" "$1" config set c "name=$(printf 'Jos\\351')"`,
-      process.execPath,
-      program,
-    ])
+    const { stderr } = await runProcess(
+      ['sh', '-c', `"$0" "$1" config set c "name=$(printf 'Jos\\351')"`, process.execPath, BIN],
+      { cwd: folder.path, env: { CONCLAVE_CONNECT: server.connectString } },
+    )
     expect(stderr.includes('argument 4 is not UTF-8')).toBe(process.platform === 'linux')
   })
 })
@@ -259,8 +227,9 @@ describe('zk', () => {
   ])('completion - %s runs no name in bash', async (_, line, names) => {
     for (const name of AWKWARD_ZNODE_NAMES) await cluster.zk.ensurePath(`/names/${name}`)
     const script = `conclave() { "$NODE" "$PROGRAM" "$@"; }; COMP_WORDS=(conclave zk get /names/) COMP_CWORD=3; ${line}`
-    const { stdout } = await run(['bash', '-c', script], '', {
-      env: { NODE: process.execPath, PROGRAM: program },
+    const { stdout } = await runProcess(['bash', '-c', script], {
+      cwd: folder.path,
+      env: { CONCLAVE_CONNECT: server.connectString, NODE: process.execPath, PROGRAM: BIN },
     })
     expect(stdout.split('\n').slice(0, -1)).toEqual(names.map(name => `/names/${name}`).sort())
     expect(existsSync(join(folder.path, 'MARK'))).toBe(false)

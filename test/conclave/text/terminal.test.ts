@@ -8,10 +8,10 @@ import { EmbeddedServerProcess, eventually, killAtExit, temporaryFolder } from '
 import { ZooKeeper } from 'conclave'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { AWKWARD_ZNODE_NAMES, TERMINAL_CONTROL } from '../../support/awkward-names.ts'
+import { BIN } from '../../support/conclave.ts'
 
 // Real shells on a pseudo-terminal, which `script` provides.
 
-const program = fileURLToPath(new URL('../../../packages/conclave/bin/conclave.js', import.meta.url))
 const shells = fileURLToPath(new URL('../../../.cache/shells', import.meta.url))
 const NAMES = AWKWARD_ZNODE_NAMES.filter(name => !TERMINAL_CONTROL.test(name))
 
@@ -33,7 +33,7 @@ afterAll(async () => {
 function openTerminal(command: string) {
   const folder = temporaryFolder()
   const wrapper = `#!/bin/sh
-case $1 in complet*) exec ${forShell(process.execPath)} ${forShell(program)} "$@" ;; esac
+case $1 in complet*) exec ${forShell(process.execPath)} ${forShell(BIN)} "$@" ;; esac
 for last; do :; done
 printf '%s\\n' "$last" >>calls`
   writeFileSync(join(folder.path, 'conclave'), wrapper, { mode: 0o755 })
@@ -122,7 +122,7 @@ test('terminal - the tab key of bash goes on within quotes', { tags: ['shells'] 
 
 test('terminal - the data of a znode cannot control it', { tags: ['shells'] }, async () => {
   await zk.create('/data', '\u001b[2Jred\n\tb\u009b')
-  const command = [process.execPath, program, 'zk', '-c', server.connectString, 'get', '/data']
+  const command = [process.execPath, BIN, 'zk', '-c', server.connectString, 'get', '/data']
   await using terminal = openTerminal(command.map(forShell).join(' '))
   await terminal.closed
   expect(terminal.screen()).toBe('\\x1b[2Jred\r\n\tb\\x9b\r\n')
@@ -135,7 +135,7 @@ test(
     await zk.ensurePath('/typed/two words')
     await zk.setData('/typed/two words', 'found\u001b')
     await using terminal = openTerminal(
-      [process.execPath, program, 'zk', '-c', server.connectString].map(forShell).join(' '),
+      [process.execPath, BIN, 'zk', '-c', server.connectString].map(forShell).join(' '),
     )
     // Node.js takes a tab for text unless it arrives alone.
     for (const [shown, keys] of [

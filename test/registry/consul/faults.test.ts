@@ -1,9 +1,8 @@
 import { ApacheEnsemble, EmbeddedServerProcess, eventually } from '@conclave/testing'
-import { fileURLToPath } from 'node:url'
 import { test } from 'vitest'
+import { BIN } from '../../support/conclave.ts'
 import { consulApi, run } from './support.ts'
 
-const CONCLAVE = fileURLToPath(new URL('../../../packages/conclave/bin/conclave.js', import.meta.url))
 const TTL_MS = 10_000
 
 /** ZooKeeper's servers, and the part of them without which there is no quorum. */
@@ -22,7 +21,7 @@ const SETUPS = [
 
 async function servingProcess(connectString: string) {
   const flags = ['--connect', connectString, '--consul', '0', '--json']
-  const child = run(process.execPath, [CONCLAVE, 'services', 'serve', ...flags])
+  const child = run(process.execPath, [BIN, 'services', 'serve', ...flags])
   const address: string = await child.line(line => JSON.parse(line).endpoints.consul)
   return { ...consulApi(Number(address.split(':')[1])), [Symbol.asyncDispose]: child[Symbol.asyncDispose] }
 }

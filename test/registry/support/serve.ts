@@ -1,12 +1,10 @@
 import { once } from 'node:events'
 import { createServer, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { fileURLToPath } from 'node:url'
 import { TestProcess } from '@conclave/testing'
 import { onTestFinished } from 'vitest'
 import { program } from '../../support/programs.ts'
-
-const CONCLAVE = fileURLToPath(new URL('../../../packages/conclave/bin/conclave.js', import.meta.url))
+import { BIN } from '../../support/conclave.ts'
 
 /** A process that is killed after the test. */
 export function started(
@@ -24,7 +22,7 @@ export async function serve(connect: string, args: readonly string[] = [], env: 
   const ports = ['--consul', '0', '--eureka', '0', '--dns', '0', '--prometheus', '0']
   const running = started(
     process.execPath,
-    [CONCLAVE, 'services', 'serve', '--connect', connect, '--json', ...ports, ...args],
+    [BIN, 'services', 'serve', '--connect', connect, '--json', ...ports, ...args],
     env,
   )
   const { endpoints } = await running.line(

@@ -4,9 +4,9 @@ import { eventually, TestProcess } from '@conclave/testing'
 import { connectCluster } from 'conclave'
 import { afterAll, describe, expect, test } from 'vitest'
 import { S3Server } from '../../../../bench/support/s3-server.ts'
-import { CONCLAVE } from '../../support/hosts.ts'
 import { addBacklog, expectBacklog } from '../../support/shelved-scene.ts'
 import { TaskCluster } from '../../support/task-cluster.ts'
+import { runConclave } from '../../../support/conclave.ts'
 import { startFaultyProxy, type Fault } from './faulty-proxy.ts'
 
 const WORKER = fileURLToPath(new URL('s3-worker.js', import.meta.url))
@@ -49,8 +49,7 @@ async function startScene() {
       return workers.at(-1)!.pid
     },
     async conclave(...args: string[]): Promise<string> {
-      const command = new TestProcess(process.execPath, [CONCLAVE[1]!, ...args, '--connect', scene.connect])
-      await command.ended
+      const command = await runConclave([...args, '--connect', scene.connect])
       return command.stdout + command.stderr
     },
     async [Symbol.asyncDispose]() {
