@@ -21,7 +21,9 @@ interface DowngradeValues extends ClusterValues {
 export function downgradeCommand(): Command {
   return addConnectionOptions(new Command('downgrade'))
     .description('prepare a running cluster for nodes of an earlier release')
-    .addArgument(new Argument('[release]', 'the release to go back to').choices(['0.5.0', '0.4.0', '0.3.0']))
+    .addArgument(
+      new Argument('[release]', 'the release to go back to').choices(['0.6.0', '0.5.0', '0.4.0', '0.3.0']),
+    )
     .addOption(clusterOption())
     .option('--cancel', 'stay with this release, and allow all its features again')
     .addHelpText(
@@ -50,7 +52,8 @@ async function downgrade(
       await announceDowngrade(cluster.zk, name, { isAnnounced: false, signal })
       return say(`Cluster ${name} expects no node of an earlier release.`)
     }
-    await refuseNewFeatures(cluster, { name, release: release! }, signal)
+    // 0.6.0 reads everything that this release writes.
+    if (release !== '0.6.0') await refuseNewFeatures(cluster, { name, release: release! }, signal)
     if (release === '0.3.0') {
       await refuseStore(cluster, signal)
       const hasQueues = await announceDowngrade(cluster.zk, name, { isAnnounced: true, signal })
