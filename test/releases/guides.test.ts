@@ -7,12 +7,12 @@ import { execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { EmbeddedServerProcess } from '@conclave/testing'
 import { afterAll, beforeAll, describe, test } from 'vitest'
+import { PREVIOUS_RELEASE } from '../../scripts/releases.mjs'
 import { ExamplePrograms } from '../docs/example-programs.ts'
-import { examplesIn, pathOf, readDocument, root } from '../docs/examples.ts'
+import { examplesIn, pathOf, root } from '../docs/examples.ts'
 import { followGettingStarted, followReadme } from '../docs/first-steps.ts'
 import { describeGuide, followTesting, WITH_WORKERS } from '../docs/worker-guides.ts'
 
-const COMMIT = /^\| [\d.]+ +\| `(\w+)`/m.exec(readDocument('docs/guides/upgrading.md'))![1]!
 const PLACES = ['README.md', 'docs/guides', 'docs/recipes', 'docs/reference/rules']
 
 /** This guide runs even if it is unchanged, so that this file is known to work on the day that it is needed. */
@@ -41,7 +41,7 @@ function isDue(document: string): boolean {
   return examplesIn(document).some(({ code }) => !covered.includes(code))
 }
 
-const documents = execFileSync('git', ['grep', '-l', '^```ts$', COMMIT, '--', ...PLACES], {
+const documents = execFileSync('git', ['grep', '-l', '^```ts$', PREVIOUS_RELEASE, '--', ...PLACES], {
   cwd: root,
   encoding: 'utf8',
 })
