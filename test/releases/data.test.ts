@@ -5,7 +5,7 @@ import { eventually } from '@conclave/testing'
 import * as conclave from 'conclave'
 import { describe, expect, test } from 'vitest'
 import { AUTH } from './data/writing.mjs'
-import { open } from './open-data.ts'
+import { open, recordedSince } from './open-data.ts'
 
 const { connectCluster, ZooKeeper } = conclave
 
@@ -28,7 +28,7 @@ async function statesOf(cluster) {
 
 const textOf = async (zk, path) => String((await zk.getData(path)).data)
 
-describe.concurrent.each(['a387db4', '3a6d54c', 'a778c4c', '701fe70', 'b0f98af'])('data of %s', release => {
+describe.concurrent.each(recordedSince('0.1.0'))('data of %s', release => {
   test('znodes - keep their data, kinds, access lists and counters', async () => {
     await using data = await open(release)
     const { zk } = data

@@ -6,6 +6,7 @@ import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeAll, expect, test } from 'vitest'
 import { readText, root } from '../architecture/repository.ts'
+import { recordedSince } from './open-data.ts'
 import { CONFLICTS, type Conflict } from './surface/conflicts.ts'
 import { findBreaks, type Break } from './surface/find-breaks.ts'
 import { recordInterfaces } from './surface/record-interfaces.ts'
@@ -30,6 +31,10 @@ beforeAll(async () => {
 function explains(conflict: Conflict, release: string, { name, message }: Break): boolean {
   return conflict.release === release && name.endsWith(`.${conflict.name}`) && conflict.error.test(message)
 }
+
+test('releases - scripts/releases.mjs lists the recorded releases', () => {
+  expect(recordedSince('0.1.0').toSorted()).toEqual(releases.toSorted())
+})
 
 test.each(releases)('releases - %s has its records', release => {
   expect(records).toContainEqual({ release, file: 'exports.d.ts' })

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { join } from 'node:path'
 import { connectCluster, joinCluster } from '@conclave/cluster'
 import { expect, test } from 'vitest'

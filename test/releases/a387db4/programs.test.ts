@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import * as client from '@conclave/client'

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { runInNewContext } from 'node:vm'
 import { inMemoryServer } from '@conclave/testing'
 import { connectCluster, joinCluster } from 'conclave'

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { eventually } from '@conclave/testing'
 import { connectCluster } from 'conclave'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'

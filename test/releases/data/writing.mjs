@@ -42,7 +42,11 @@ export async function startRelease() {
 }
 
 export async function until(condition) {
-  while (!(await condition())) await delay(10)
+  const deadlineMs = performance.now() + 60_000
+  while (!(await condition())) {
+    if (performance.now() > deadlineMs) throw new Error(`timed out while waiting for ${condition}`)
+    await delay(10)
+  }
 }
 
 /** Reads the first outcomes of a job, or all. */

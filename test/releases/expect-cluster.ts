@@ -2,8 +2,8 @@ import { findDamage } from '@conclave/cluster'
 import { eventually } from '@conclave/testing'
 import { Config, connectCluster } from 'conclave'
 import { expect } from 'vitest'
-import * as flows from '../data/flows.mjs'
-import { urlOf } from '../data/hub-access.mjs'
+import * as flows from './data/flows.mjs'
+import { urlOf } from './data/hub-access.mjs'
 
 const old = input => ({ input, by: 'the release' })
 export const today = input => ({ input, by: 'today' })
@@ -17,7 +17,7 @@ export async function expectConfiguration(addresses: readonly string[]): Promise
   expect(await config.history()).toMatchObject([2, 1].map(max => ({ value: { max }, author: 'ann' })))
 }
 
-/** Checks the secrets, tasks, schedules and the job that `write-data.mjs` has left, and finishes the work. */
+/** Checks the secrets, tasks, schedules and the job that `writing-hubs.mjs` has left, and finishes the work. */
 export async function expectCluster(addresses: readonly string[]): Promise<void> {
   await using cluster = await connectAs('operator', addresses)
   await using app = await connectAs('app', addresses)

@@ -1,28 +1,33 @@
-// @module-tag release-0.5.0
-
 /** @module-tag apache-zookeeper */
 
 import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { eventually, TestProcess } from '@conclave/testing'
-import { beforeAll, expect, onTestFailed, test } from 'vitest'
-import { builtRelease } from '../../../scripts/releases.mjs'
-import { HUBS, QUICK_JAVA, ThreeHubs } from '../../../bench/support/three-hubs.ts'
-import { startNewerPeer } from '../../hub/support/newer-peer.ts'
-import { echo } from '../data/flows.mjs'
-import { secretOf, SETUP_ACCESS, SHARED_STORE } from '../data/hub-access.mjs'
-import { TODAY } from '../mixed-cluster.ts'
+import { expect, onTestFailed, test } from 'vitest'
+import { builtRelease, RELEASES } from '../../scripts/releases.mjs'
+import { HUBS, QUICK_JAVA, ThreeHubs } from '../../bench/support/three-hubs.ts'
+import { startNewerPeer } from '../hub/support/newer-peer.ts'
+import { echo } from './data/flows.mjs'
+import { secretOf, SETUP_ACCESS, SHARED_STORE } from './data/hub-access.mjs'
+import { expectAdditions } from './eecf225/expect-additions.ts'
 import { connectAs, expectCluster, expectConfiguration } from './expect-cluster.ts'
+import { TODAY } from './mixed-cluster.ts'
+import { dataOf, recordedSince } from './open-data.ts'
 
-let release: string
-beforeAll(async () => void (release = await builtRelease('b0f98af')))
+for (const [version, commit] of Object.entries<string>(RELEASES))
+  if (recordedSince('0.5.0').includes(commit))
+    test(
+      `three hubs of ${commit} - open with all their data, work beside that release, and report a newer hub`,
+      { tags: [`release-${version}`] },
+      () => checkThreeHubs(commit),
+    )
 
-test('three hubs of b0f98af - open with all their data, work beside that release, and report a newer hub', async () => {
+async function checkThreeHubs(commit: string): Promise<void> {
+  const release = await builtRelease(commit)
   await using hubs = new ThreeHubs()
   onTestFailed(() => void process.stderr.write(hubs.logs))
   const cwd = hubs.pathOf('')
-  cpSync(fileURLToPath(new URL('./data/three-hubs', import.meta.url)), cwd, { recursive: true })
+  cpSync(join(dataOf(commit), 'three-hubs'), cwd, { recursive: true })
   // Each run has its own addresses, so that two runs can share a machine.
   for (const file of HUBS.map(hub => hubs.serverFile(hub, 'member')))
     writeFileSync(file, readFileSync(file, 'utf8').replaceAll('127.50.0.', hubs.hosts[0]!.slice(0, -1)))
@@ -45,6 +50,7 @@ test('three hubs of b0f98af - open with all their data, work beside that release
 
   await Promise.all(HUBS.map(hub => serve(hub, TODAY)))
   await expectConfiguration(addresses)
+  if (commit === 'eecf225') await expectAdditions(addresses, 'three hubs')
   await expectCluster(addresses)
   await eventually(() => readFileSync(join(cwd, 'store/hubs/default'), 'utf8').includes('"format":1'))
 
@@ -56,12 +62,14 @@ test('three hubs of b0f98af - open with all their data, work beside that release
   }
   await serve(0, release)
   await expectServed(0)
+  // A 0.5.0 hub does not report its health.
+  const state = commit === 'b0f98af' ? 'unknown' : 'serving'
   await using observer = await connectAs('app', [addresses[1]!])
   await eventually(
     async () =>
       expect((await observer.status()).hubs).toMatchObject({
         survivesLoss: true,
-        members: [{ state: 'unknown' }, { state: 'serving' }, { state: 'serving' }],
+        members: [{ state }, { state: 'serving' }, { state: 'serving' }],
       }) ?? true,
   )
   await observer.close()
@@ -75,4 +83,4 @@ test('three hubs of b0f98af - open with all their data, work beside that release
   await startNewerPeer(hubs.hosts[0]!, secret)
   await hubs.untilSaid(1, `the answer of the hub ${addresses[0]} has format version 2`)
   await expectServed(1)
-})
+}
