@@ -1,5 +1,3 @@
-/** @module-tag compiler */
-
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { TemporaryFolder } from '@conclave/testing'

@@ -1,7 +1,5 @@
 // @module-tag ci
 
-/** @module-tag compiler */
-
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeAll, expect, test } from 'vitest'
