@@ -4,7 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 export interface EventuallyOptions {
   /** Maximum time to wait in milliseconds. Default: 60,000, because everything is slow on a busy machine. */
   readonly timeoutMs?: number
-  /** Time between two checks in milliseconds. Default: 10, growing to 100 during a long wait. */
+  /** Time between two checks in milliseconds. Default: 10. */
   readonly everyMs?: number
   /** The name of the condition for the error message. Default: `the condition`. */
   readonly what?: string
@@ -20,7 +20,7 @@ export async function eventually<T>(
   options: EventuallyOptions = {},
 ): Promise<Exclude<T, false | null | undefined | void>> {
   const timeoutMs = options.timeoutMs ?? 60_000
-  const startMs = performance.now()
+  const deadlineMs = performance.now() + timeoutMs
   for (;;) {
     let failure: unknown
     try {
@@ -31,8 +31,7 @@ export async function eventually<T>(
     } catch (error) {
       failure = error
     }
-    const waitedMs = performance.now() - startMs
-    if (waitedMs >= timeoutMs) {
+    if (performance.now() >= deadlineMs) {
       const what = options.what ?? 'the condition'
       const error = new TimeoutError(
         failure === undefined ? what : `${what} (${messageOf(failure)})`,
@@ -41,11 +40,6 @@ export async function eventually<T>(
       error.cause = failure
       throw error
     }
-    await delay(options.everyMs ?? backoffMs(waitedMs))
+    await delay(options.everyMs ?? 10)
   }
-}
-
-/** Frequent checks take CPU time from the processes that the test is waiting for. */
-function backoffMs(waitedMs: number): number {
-  return Math.min(100, Math.max(10, waitedMs / 10))
 }
