@@ -20,6 +20,7 @@ import { fileURLToPath } from 'node:url'
  * `isForTests`, and their names are tags for tests.
  */
 export const PROGRAMS = {
+  actionlint: { conda: ['actionlint'], isForTests: true },
   bullmq: { npm: ['bullmq@6.7.12', 'ioredis@6.2.0'], isForTests: true },
   compose: { conda: ['docker-compose'], isForTests: true },
   consul: { conda: ['consul'], isForTests: true },
@@ -33,6 +34,12 @@ export const PROGRAMS = {
     isForTests: true,
   },
   nftables: { debian: ['nftables'], isForTests: true },
+  'node-22': { conda: ['nodejs=22'], isForTests: true },
+  'node-24': { conda: ['nodejs=24'], isForTests: true },
+  'node-26': { conda: ['nodejs=26'], isForTests: true },
+  'npm-10': { npm: ['npm@10.9.11'], isForTests: true },
+  'npm-11': { npm: ['npm@11.21.3'], isForTests: true },
+  'npm-12': { npm: ['npm@12.2.3'], isForTests: true },
   opentofu: { conda: ['opentofu'], isForTests: true },
   patroni: { debian: ['patroni', 'python3-consul', '^postgresql-(client-)?[0-9]+$'], isForTests: true },
   postgres: { debian: ['^postgresql-[0-9]+$'], isForTests: true },
