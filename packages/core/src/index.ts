@@ -62,6 +62,7 @@ export {
   type FolderOwner,
 } from './platform/folder-lock/owners.ts'
 export { isSameFolder, sharesPids, siteOf, type Site } from './platform/folder-lock/site.ts'
+export { oldGenerationBytes, oldSpaceFlagMb, youngGenerationBytes } from './platform/heap-size.ts'
 export * from './platform/memory-gauge.ts'
 export { availableMemory } from './platform/memory-limit.ts'
 export * from './platform/node-clock.ts'

@@ -2,7 +2,7 @@
 // request (`ServerOptions.maxFrameBytes`). A valid request below that can still take seconds or gigabytes.
 // The limits here prevent this. Each is far above what applications need. The log names each refusal.
 
-import { getHeapStatistics } from 'node:v8'
+import { oldGenerationBytes, youngGenerationBytes } from '@conclave/core'
 
 /** The client of a request. */
 export interface Requester {
@@ -54,9 +54,12 @@ export const MAX_UNSENT_BYTES = 64 << 20
 
 /**
  * Memory for incomplete requests, unsent replies and watches of all connections. Beyond this limit, the
- * connection that uses the most is closed.
+ * connection that uses the most is closed. Watches end up in the old generation, so a large young generation must not
+ * raise the limit.
  */
-export const MAX_HELD_BYTES = Math.floor(getHeapStatistics().heap_size_limit / 4)
+export const MAX_HELD_BYTES = Math.floor(
+  (oldGenerationBytes() + Math.min(youngGenerationBytes(), 48 << 20)) / 4,
+)
 
 /**
  * Ephemeral znodes, and characters of their paths, that one transaction deletes when a session ends. In

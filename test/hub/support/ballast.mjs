@@ -2,6 +2,7 @@
 
 import { getHeapStatistics } from 'node:v8'
 
+/** The test passes `--max-semi-space-size=16`. */
 const YOUNG_BYTES = 48 << 20
 let ballast
 

@@ -1,10 +1,8 @@
 import { constants, PerformanceObserver, type PerformanceEntry } from 'node:perf_hooks'
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
+import { oldGenerationBytes } from './heap-size.ts'
 import { availableMemory } from './memory-limit.ts'
-
-/** The size of V8's young generation. Old objects cannot use this part of the heap. */
-const YOUNG_BYTES = 48 << 20
 
 /** Memory use and limits of a process in bytes. @internal */
 export interface MemoryUse {
@@ -23,6 +21,7 @@ export interface MemoryUse {
 export class MemoryGauge {
   readonly #collections = new PerformanceObserver(list => this.#onCollections(list.getEntries()))
   readonly #availableBytes = availableMemory()
+  readonly #heapLimitBytes = oldGenerationBytes()
   readonly #onCollected: () => void
   /** Size of the heap after the last full garbage collection. */
   #liveBytes = 0
@@ -35,11 +34,11 @@ export class MemoryGauge {
 
   /** Measures the current use. */
   read(): MemoryUse {
-    const { used_heap_size: usedBytes, heap_size_limit: limitBytes } = getHeapStatistics()
+    const usedBytes = getHeapStatistics().used_heap_size
     const { rss, external, arrayBuffers } = process.memoryUsage()
     return {
       heapBytes: Math.min(this.#liveBytes, usedBytes),
-      heapLimitBytes: limitBytes - YOUNG_BYTES,
+      heapLimitBytes: this.#heapLimitBytes,
       // `external` lacks shared buffers, and `arrayBuffers` lacks long strings.
       allocatedBytes: usedBytes + Math.max(external, arrayBuffers),
       residentBytes: rss,
