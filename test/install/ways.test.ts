@@ -1,15 +1,15 @@
 // @module-tag ci
 
-import { cpSync, existsSync, lstatSync, readdirSync, readFileSync } from 'node:fs'
-import { basename, join, relative } from 'node:path'
+import { existsSync, lstatSync, readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { eventually } from '@conclave/testing'
 import { defaultDataFolder } from 'conclave'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { root } from '../docs/examples.ts'
 import { launchBrowser } from '../gateway/open-dashboard.ts'
 import { expectToWork, usesOfCommands } from './commands.ts'
 import { Project } from './project.ts'
+import { commitSources, gitInstallLine, runWith } from './toolchain.ts'
 
 const FILES = {
   'a.txt': 'one',
@@ -42,25 +42,13 @@ const WAYS = [
     install: (project: Project) => project.install('--global', '--prefix', project.beside('global'), tarball),
   },
   {
-    way: 'a git URL',
-    tags: ['full'],
+    way: 'a git URL, with npm 12',
+    tags: ['full', 'node-24', 'npm-12'],
     ...locally,
     install: async (project: Project) =>
-      project.install(`git+${pathToFileURL(await commitSources(project)).href}`),
+      runWith('npm-12', project, gitInstallLine(await commitSources(project))),
   },
 ]
-
-/** A clone of the checkout would lack the changes that are not committed yet. */
-async function commitSources(project: Project): Promise<string> {
-  const clone = project.beside('clone')
-  const isSource = (path: string): boolean => !/^(\.git|\.cache|node_modules|dist)$/.test(basename(path))
-  cpSync(root, clone, { recursive: true, filter: path => relative(root, path) === '' || isSource(path) })
-  const git = ['git', '-C', clone, '-c', 'user.name=test', '-c', 'user.email=test@example.com']
-  await project.run([...git, 'init'])
-  await project.run([...git, 'add', '.'])
-  await project.run([...git, 'commit', '--quiet', '--no-gpg-sign', '--no-verify', '--message', 'sources'])
-  return clone
-}
 
 function filesIn(folder: string): string[] {
   return readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter(path =>
