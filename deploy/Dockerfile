@@ -6,13 +6,16 @@ WORKDIR /app
 # An installation may need any file: workspaces, patches, or the settings of the package manager.
 COPY . .
 RUN test -f conclave-[0-9]*.tgz || { echo 'Copy exactly one conclave-VERSION.tgz into the project.' >&2; exit 1; }
-# The project may name a tarball or a clone outside the image. The script `prepare` needs tools of development, such as husky.
-RUN npm pkg delete devDependencies.conclave scripts.prepare \
-  && npm pkg set dependencies.conclave="file:$(echo ./conclave-[0-9]*.tgz)"
-# The lockfile chooses the package manager, and `packageManager` its version. Other packages keep their locked versions.
+# The project may name a tarball or a clone outside the image. The script `prepare` needs development tools, such as husky.
+# npm and npx refuse to run while `devEngines` names another package manager or Node.js version.
+# The lockfile chooses the package manager, and package.json its version. Other packages keep their locked versions.
 # The temporary home keeps the caches out of the image.
 RUN export HOME="$(mktemp -d)" DO_NOT_TRACK=1 YARN_ENABLE_TELEMETRY=0 npm_config_update_notifier=false \
-  && version=$(node -p "require('./package.json').packageManager?.split(/[@+]/)[1] ?? ''") \
+  && version=$(node -p "const { devEngines, ...manifest } = require('./package.json'); \
+    fs.writeFileSync('package.json', JSON.stringify(manifest, null, 2)); \
+    manifest.packageManager?.split(/[@+]/)[1] ?? devEngines?.packageManager?.version?.split('+')[0] ?? ''") \
+  && npm pkg delete devDependencies.conclave scripts.prepare \
+  && npm pkg set dependencies.conclave="file:$(echo ./conclave-[0-9]*.tgz)" \
   && if [ -f pnpm-lock.yaml ]; then npx --yes "pnpm@${version:-10}" install --prod --no-frozen-lockfile; \
   elif [ -f bun.lock ] || [ -f bun.lockb ]; then npx --yes "bun@${version:-1}" install --omit=dev; \
   elif grep -qs ^__metadata: yarn.lock; then \

@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { readText, root } from '../architecture/repository.ts'
 import { CONCLAVE } from '../cluster/support/hosts.ts'
 import { Project } from '../install/project.ts'
+import { pathWith } from '../install/toolchain.ts'
 import { blockOf, shell } from './support/guides.ts'
 import { NPM } from './support/machine.ts'
 
@@ -72,7 +73,7 @@ async function installFrom(project: Project, source: string): Promise<void> {
   rmSync(project.beside('home'), { recursive: true })
 }
 
-test.each([`~/conclave/release/conclave-${version}.tgz`, 'git+file://$HOME/conclave'])(
+test.each([`~/conclave/release/conclave-${version}.tgz`, '--allow-git=all git+file://$HOME/conclave'])(
   'image - has the command after npm install %s',
   async source => {
     await using project = new Project()
@@ -81,18 +82,36 @@ test.each([`~/conclave/release/conclave-${version}.tgz`, 'git+file://$HOME/concl
   },
 )
 
+test('image - ignores the Node.js and npm versions in devEngines', async () => {
+  await using project = new Project()
+  await installFrom(project, `~/conclave/release/conclave-${version}.tgz`)
+  const devEngines = {
+    runtime: { name: 'node', version: '18' },
+    packageManager: { name: 'npm', version: '9' },
+  }
+  project.write({ 'package.json': JSON.stringify({ devEngines, scripts: { start: 'conclave' } }) })
+  expect(await runInImage(project, 'npm start')).toMatch(/^from the tarball$/m)
+})
+
+/** With `init`, the manager's own defaults make the project. `fields` go into package.json. */
 const MANAGERS = [
   { manager: 'pnpm@10.34.10', run: 'pnpm' },
-  { manager: 'pnpm@10.34.10', run: 'pnpm', packageManager: 'pnpm@10.34.10' },
+  { manager: 'pnpm@10.34.10', run: 'pnpm', fields: { packageManager: 'pnpm@10.34.10' } },
   { manager: 'pnpm@9', run: 'pnpm' },
   { manager: 'pnpm@12.31.0', run: 'pnpm --allow-build=esbuild' },
-  { manager: 'pnpm@12.31.0', run: 'pnpm --allow-build=esbuild', packageManager: 'pnpm@12.31.0' },
+  { manager: 'pnpm@12.31.0', run: 'pnpm --allow-build=esbuild', init: 'pnpm init' },
+  {
+    manager: 'pnpm@12.31.0',
+    run: 'pnpm --allow-build=esbuild',
+    fields: { devEngines: { packageManager: { name: 'pnpm', version: '^12.31.0', onFail: 'download' } } },
+  },
   { manager: 'yarn@1.22.22', run: 'yarn' },
   { manager: '@yarnpkg/cli-dist@4.19.0', run: 'yarn' },
-  { manager: '@yarnpkg/cli-dist@4.19.0', run: 'yarn', packageManager: 'yarn@4.19.0' },
-  { manager: 'bun@1.5.0', run: 'bun' },
+  { manager: '@yarnpkg/cli-dist@4.19.0', run: 'yarn', init: 'yarn init' },
+  { manager: 'bun@1.5.0', run: 'bun', init: 'bun init --yes --minimal' },
   { manager: 'npm@10', run: 'npm' },
-]
+  { manager: 'npm@12', run: 'npm', init: 'npm init --yes' },
+].map(each => ({ ...each, origin: each.init ?? Object.keys(each.fields ?? {})[0] ?? 'plain' }))
 
 describe('from the real tarball', () => {
   const packer = new Project()
@@ -108,12 +127,15 @@ describe('from the real tarball', () => {
   })
 
   test.for(MANAGERS)(
-    'image - a project of $manager ($packageManager) keeps its locked versions',
-    async ({ manager, run, packageManager }) => {
+    'image - a project of $manager ($origin) keeps its locked versions',
+    { tags: ['node-24', 'npm-11'] },
+    async ({ manager, run, init, fields }) => {
       await using project = new Project()
       const registry = (await shell('npm config get registry')).trim()
       const env = {
         ...NPM,
+        // The versions of the base image.
+        PATH: pathWith('npm-11'),
         npm_config_registry: registry,
         YARN_REGISTRY: registry,
         YARN_NPM_REGISTRY_SERVER: registry,
@@ -127,9 +149,13 @@ describe('from the real tarball', () => {
       if (manager.startsWith('@')) Reflect.deleteProperty(env, 'YARN_REGISTRY')
       const outside = project.beside(`home/conclave-${version}.tgz`)
       cpSync(tarball, outside)
+      // With its prefix elsewhere, npx does not read the project's `devEngines`.
+      const npx = `npx --yes --prefix ~ --package ${manager}`
+      if (init !== undefined) await shell(`rm package.json; ${npx} ${init}`, { cwd: project.folder, env })
       const manifest = {
+        ...JSON.parse(readFileSync(join(project.folder, 'package.json'), 'utf8')),
         type: 'module',
-        packageManager,
+        ...fields,
         dependencies: { ms: '2.1.1' },
         devDependencies: { ini: '6.0.0' },
       }
@@ -139,9 +165,10 @@ describe('from the real tarball', () => {
       })
       // The range admits a newer version than the lockfile has.
       const script = `
-      npx --yes --package ${manager} ${run.replace(/ |$/, ' add ')} ${outside}
+      ${npx} env -u npm_config_prefix ${run.replace(/ |$/, ' add ')} ${outside}
+      ${init === 'pnpm init' ? `${npx} pnpm conclave --version` : ''}
       sed -i -E '/resolution:/!s/("ms": "|specifier: |ms@|ms@npm:|ms: "npm:)2.1.1(",?$|:$|":$|$)/\\1^2.1.1\\2/' package.json *lock*
-      npm pkg set scripts.prepare=husky
+      npm pkg set --force scripts.prepare=husky
       mv ${outside} .
       ${blockOf('installing', '.dockerignore')}`
       await shell(script, { cwd: project.folder, env })
