@@ -10,17 +10,21 @@ permissions:
 jobs:
   release:
     runs-on: ubuntu-latest
+    container:
+      image: node:24-bookworm
+      # Without an init process, killed orphans remain as zombies.
+      options: --init
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
           persist-credentials: false
-      - uses: actions/setup-node@v4
-        with:
-          node-version: 22
+      # The checkout belongs to the host's user.
+      - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - run: npm test
       - run: npm run pack -- --no-parts
+      - run: apt-get update && apt-get install -y --no-install-recommends gh
       # The file is missing if the tag and the version of the package differ.
       - run: gh release create "$GITHUB_REF_NAME" "release/conclave-${GITHUB_REF_NAME#v}.tgz" --draft --verify-tag --notes 'See CHANGELOG.md.'
         env:
