@@ -27,8 +27,6 @@ function settingsOf(name: string) {
     name,
     include: files.filter(file => projectOf(file) === name).map(({ path }) => path),
     runner: 'scripts/test/runner.mjs',
-    // More workers than cores starve the tests' servers, and sessions expire.
-    maxWorkers: availableParallelism(),
     // Node.js loads compiled code itself, which is faster than Vite.
     server: {
       deps: {
@@ -50,6 +48,8 @@ const conditions = ['@conclave/source', 'node', 'import', 'default']
 
 export default defineConfig({
   test: {
+    // More workers than cores starve the tests' servers, and sessions expire.
+    maxWorkers: availableParallelism(),
     tags: [
       ...Object.entries(TIERS).map(([name, description]) => ({ name, description })),
       ...Object.entries(NEEDS).map(([name, { requires }]) => ({

@@ -17,14 +17,15 @@ import { drawFrom, SHARDS } from './test/tiers.mjs'
 const drawn = drawFrom(readSources())
 const stages = stagesOf(process.argv.slice(2))
 const seed = (process.env.CONCLAVE_SEED ??= String(drawn.seed))
-const plan = `Stages: ${stages.map(([name]) => name).join(', ')}. CONCLAVE_SEED=${seed}`
+const plan = `Stages: ${stages.map(({ name }) => name).join(', ')}. CONCLAVE_SEED=${seed}`
 // The first test that packs the tarball leaves it here for the others.
 const tarballs = (process.env.CONCLAVE_TEST_TARBALLS = mkdtempSync(join(tmpdir(), 'conclave-tarballs-')))
 
 console.log(plan)
+if (process.platform !== 'linux') console.log('The tiers leave out the tests in test/, which need Linux.')
 let passed = 0
 let failures = []
-for (const [name, run] of stages) {
+for (const { name, run } of stages) {
   const startMs = performance.now()
   const result = run()
   console.log(`Stage "${name}" took ${Math.round((performance.now() - startMs) / 1_000)} s.`)
@@ -39,17 +40,22 @@ console.log(`${passed} passed, ${failures.length} failed`)
 process.exitCode = failures.length === 0 ? 0 : 1
 
 function stagesOf(args) {
-  const tier = name => [`${name} tests`, () => runVitest([], { tier: name })]
-  const shard = number => [
-    `shard ${number} of ${SHARDS}`,
-    () => runVitest([], { tier: 'full', shard: number }),
+  const tier = name => ({ name: `${name} tests`, run: () => runVitest([], { tier: name }) })
+  const shard = number => ({
+    name: `shard ${number} of ${SHARDS}`,
+    run: () => runVitest([], { tier: 'full', shard: number }),
+  })
+  const quick = paths => [
+    { name: 'lint', run: lint },
+    { name: 'format', run: () => checkFormat(paths) },
+    tier('quick'),
   ]
-  const quick = paths => [['lint', lint], ['format', () => checkFormat(paths)], tier('quick')]
   const line = args.join(' ')
   if (line === '') return quick(changedFiles())
   if (line === '--ci') return [...quick(['.']), tier('ci'), shard(drawn.shard)]
   if (line === '--full') return [...quick(['.']), tier('ci'), tier('full')]
-  if (!args.some(word => /^--(ci$|full$|shard)/.test(word))) return [['tests', () => runVitest(args)]]
+  if (!args.some(word => /^--(ci$|full$|shard)/.test(word)))
+    return [{ name: 'tests', run: () => runVitest(args) }]
   const number = Number(/^--shard[ =](\d+)$/.exec(line)?.[1])
   if (number >= 1 && number <= SHARDS) return [shard(number)]
   console.error(`usage: npm test -- [--ci | --full | --shard 1..${SHARDS} | FILE... [OPTIONS OF VITEST]]`)

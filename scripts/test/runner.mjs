@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { inject, TestRunner } from 'vitest'
 import { missingNeedsOf, provideNeeds } from '../needs.mjs'
-import { mayHaveTier, tierOf } from './tiers.mjs'
+import { problemOf, tierOf } from './tiers.mjs'
 
 const { CONCLAVE_TEST_TIER: selectedTier } = process.env
 
@@ -35,11 +35,12 @@ export default class Runner extends TestRunner {
   }
 }
 
-/** No command would run a test whose tier stands only in an imported module. */
 function checkTiers({ name: path, filepath }, tests) {
   const text = readFileSync(filepath, 'utf8')
-  for (const tier of new Set(tests.map(({ tags }) => tierOf(path, tags))))
-    if (!mayHaveTier({ path, text }, tier)) throw new Error(`Write the tag '${tier}' in ${path} itself.`)
+  for (const { name, tags } of tests) {
+    const problem = problemOf({ path, text }, tags)
+    if (problem !== undefined) throw new Error(`The test "${name}" ${problem}.`)
+  }
 }
 
 function testsIn({ tasks }) {

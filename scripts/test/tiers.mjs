@@ -23,6 +23,16 @@ export function mayHaveTier({ path, text }, tier) {
   return tierOf(path, moduleTags) === tier || text.includes(`'${tier}'`)
 }
 
+/** Says why a test with these tags cannot be in its tier. */
+export function problemOf(file, tags) {
+  const tier = tierOf(file.path, tags)
+  if (!mayHaveTier(file, tier)) return `would never run: write the tag '${tier}' in ${file.path} itself`
+  const need = tags.find(tag => !Object.hasOwn(TIERS, tag) && tag !== 'linux')
+  if (tier === 'quick' && need !== undefined)
+    return `needs ${need}, but \`npm test\` may need only npm: give it another tier`
+  return undefined
+}
+
 /** Deals sorted files out in turn, so that each shard gets a part of each folder. Shards count from 1. */
 export function filesOfShard(files, shard) {
   return files.filter((_, index) => index % SHARDS === shard - 1)

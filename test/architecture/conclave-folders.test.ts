@@ -1,3 +1,5 @@
+// @module-tag quick
+
 import { posix } from 'node:path'
 import { expect, test } from 'vitest'
 import { makeProgram } from '../../packages/conclave/dist/cli/program.js'

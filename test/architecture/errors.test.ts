@@ -1,3 +1,5 @@
+// @module-tag quick
+
 import { expect, test } from 'vitest'
 import { packages, readText } from './repository.ts'
 

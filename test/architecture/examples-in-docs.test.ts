@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { typeErrorsOfExamples } from '../docs/type-errors.ts'

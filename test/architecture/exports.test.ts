@@ -1,3 +1,5 @@
+// @module-tag quick
+
 import { describe, expect, test } from 'vitest'
 import { exportsOf, publicSymbolsOf, type DeclaredSymbol } from './declarations.ts'
 import { ENTRY_POINTS } from './entry-points.ts'

@@ -1,3 +1,5 @@
+// @module-tag quick
+
 // Compares each number in the column "limit" of docs/limits.md with the source that enforces it.
 
 import { runInNewContext } from 'node:vm'

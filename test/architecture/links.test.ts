@@ -1,3 +1,5 @@
+// @module-tag quick
+
 import { existsSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import { expect, test } from 'vitest'

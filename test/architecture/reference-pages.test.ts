@@ -1,3 +1,5 @@
+// @module-tag quick
+
 import { expect, test } from 'vitest'
 import { commandsBelow, fullNameOf, makeProgram } from '../../packages/conclave/dist/cli/program.js'
 import { exportsOf } from './declarations.ts'

@@ -1,3 +1,5 @@
+// @module-tag quick
+
 import { describe, expect, test } from 'vitest'
 import { allSymbolsOf, publicSymbolsOf, type DeclaredSymbol } from './declarations.ts'
 import { packages } from './repository.ts'

@@ -1,3 +1,5 @@
+// @module-tag quick
+
 import { expect, test } from 'vitest'
 import { CONCLAVE_VERSION } from '../../packages/cluster/dist/base/members/version.js'
 import { findFiles, packages, readText } from './repository.ts'

@@ -1,7 +1,7 @@
 import { test } from 'vitest'
 import { followGettingStarted, followReadme, followWatchLoop } from './first-steps.ts'
 
-test('docs - the programs of the README run as they are', () => followReadme())
+test('docs - the programs of the README run as they are', { tags: ['quick'] }, () => followReadme())
 
 test('docs - Getting started works from the first task to the test', () => followGettingStarted())
 

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { connect } from 'node:net'
 import { connectCluster, joinCluster, type Cluster, type ClusterNode } from '@conclave/cluster'
 import { ServiceRegistry } from '@conclave/discovery'
@@ -47,7 +49,7 @@ function api(path: string, options: RequestInit = {}): Promise<Response> {
 
 const json = (body: unknown): RequestInit => ({ body: JSON.stringify(body) })
 
-test('cluster - it shows the node that leads', async () => {
+test('cluster - it shows the node that leads', { tags: ['quick'] }, async () => {
   await eventually(async () => {
     const { nodes } = (await (await api('/cluster')).json()) as ClusterView
     expect(nodes).toMatchObject([{ id: node.id, role: 'leader', state: 'up', place: 1 }])

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { writeFileSync } from 'node:fs'
 import { hashOfToken } from '@conclave/core'
 import { startGateway, type Gateway } from '@conclave/gateway'

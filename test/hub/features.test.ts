@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { eventually } from '@conclave/testing'
 import {
@@ -45,7 +47,7 @@ test("hub - a handler's async context does not reach the next task", async () =>
   expect(new Set(await Promise.all(tasks.map(task => task.result())))).toEqual(new Set([null]))
 })
 
-test('hub - a node without a port runs jobs, maps, calls and partitions', async () => {
+test('hub - a node without a port runs jobs, maps, calls and partitions', { tags: ['quick'] }, async () => {
   await using scene = await hubScene()
   const tokens: bigint[] = []
   const node = await scene.join({
@@ -83,7 +85,7 @@ test('hub - a node without a port runs jobs, maps, calls and partitions', async 
   await eventually(() => observer.status.workers.length === 0)
 })
 
-test('hub - runs schedules', async () => {
+test('hub - runs schedules', { tags: ['quick'] }, async () => {
   await using scene = await hubScene()
   const cluster = await scene.connect()
   await expect(cluster.schedule('tick', 'now and then', 'tick')).rejects.toThrow(UsageError)

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { join } from 'node:path'
 import { inspect } from 'node:util'
 import { askServer, HubDialer } from '@conclave/client'
@@ -56,7 +58,7 @@ test("hub - an application reaches none of the cluster's records, and its later 
   expect(await askServer(zk.platform, zk.endpoint!, 'ruok')).toBe('imok')
 })
 
-test('hub - each scope allows its own acts', async () => {
+test('hub - each scope allows its own acts', { tags: ['quick'] }, async () => {
   await using scene = await hubScene()
   const done = await (await scene.connect()).queue('mails').add('send')
   await done.cancel()

@@ -8,7 +8,7 @@ import { expect, test } from 'vitest'
 
 const BIN = join(dirname(createRequire(import.meta.url).resolve('@conclave/server')), 'program', 'bin.cjs')
 
-test('server process - SIGTERM shuts it down and removes its address file', { tags: ['quick'] }, async () => {
+test('server process - SIGTERM shuts it down and removes its address file', { tags: ['ci'] }, async () => {
   await using server = await EmbeddedServerProcess.start()
   const file = join(server.dataDir, 'conclave-server.json')
   expect(JSON.parse(await readFile(file, 'utf8'))).toMatchObject({ ...server.endpoint, pid: server.pid })

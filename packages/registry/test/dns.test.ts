@@ -183,7 +183,7 @@ test('dns - without a quorum it gives the last answer, and marks it as stale', a
   })
 })
 
-test('dns - a damaged query gets a valid response or none', async () => {
+test('dns - a damaged query gets a valid response or none', { tags: ['ci'] }, async () => {
   const { resolver } = await start()
   const valid = encode({ questions: [{ name: 'web.service.consul', type: 'SRV' }], ...edns(512) })
   const damage = fc.array(fc.tuple(fc.nat(valid.length - 1), fc.nat(255)), { maxLength: 4 })

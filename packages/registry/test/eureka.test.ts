@@ -25,30 +25,34 @@ const spring = (more = {}) => ({
 })
 const PATH = 'apps/ORDERS/host%3AOrders%3A8080'
 
-test('eureka - an instance registers, renews and leaves, and providers see it', async () => {
-  const { eureka, native } = await serving()
-  const json = async (path: string) => (await eureka('GET', path)).json()
-  expect(await json('apps/')).toEqual({
-    applications: { versions__delta: '1', apps__hashcode: '', application: [] },
-  })
-  expect((await eureka('PUT', PATH)).status).toBe(404)
-  expect((await eureka('POST', 'apps/ORDERS', spring())).status).toBe(204)
-  for (const path of [PATH, `v2/${PATH}`, 'instances/host:Orders:8080'])
-    expect(await json(path)).toMatchObject(spring())
-  const application = { name: 'ORDERS', instance: [spring().instance] }
-  expect(await json('apps/orders')).toMatchObject({ application })
-  for (const path of ['apps', 'vips/orders'])
-    expect(await json(path)).toMatchObject({ applications: { application: [application] } })
-  expect(await native.list('Orders')).toMatchObject([
-    { address: '10.0.0.1', port: 8080, sslPort: null, status: 'up' },
-  ])
-  expect((await eureka('PUT', `${PATH}?status=UP&lastDirtyTimestamp=1000`)).status).toBe(200)
-  expect((await eureka('PUT', `${PATH}?status=UP&lastDirtyTimestamp=1001`)).status).toBe(404)
-  await eureka('PUT', `${PATH}/metadata?canary=yes`)
-  expect(await json(PATH)).toMatchObject(spring({ metadata: { 'management.port': '8080', canary: 'yes' } }))
-  expect((await eureka('DELETE', PATH)).status).toBe(200)
-  expect((await eureka('GET', 'apps/ORDERS')).status).toBe(404)
-})
+test(
+  'eureka - an instance registers, renews and leaves, and providers see it',
+  { tags: ['ci'] },
+  async () => {
+    const { eureka, native } = await serving()
+    const json = async (path: string) => (await eureka('GET', path)).json()
+    expect(await json('apps/')).toEqual({
+      applications: { versions__delta: '1', apps__hashcode: '', application: [] },
+    })
+    expect((await eureka('PUT', PATH)).status).toBe(404)
+    expect((await eureka('POST', 'apps/ORDERS', spring())).status).toBe(204)
+    for (const path of [PATH, `v2/${PATH}`, 'instances/host:Orders:8080'])
+      expect(await json(path)).toMatchObject(spring())
+    const application = { name: 'ORDERS', instance: [spring().instance] }
+    expect(await json('apps/orders')).toMatchObject({ application })
+    for (const path of ['apps', 'vips/orders'])
+      expect(await json(path)).toMatchObject({ applications: { application: [application] } })
+    expect(await native.list('Orders')).toMatchObject([
+      { address: '10.0.0.1', port: 8080, sslPort: null, status: 'up' },
+    ])
+    expect((await eureka('PUT', `${PATH}?status=UP&lastDirtyTimestamp=1000`)).status).toBe(200)
+    expect((await eureka('PUT', `${PATH}?status=UP&lastDirtyTimestamp=1001`)).status).toBe(404)
+    await eureka('PUT', `${PATH}/metadata?canary=yes`)
+    expect(await json(PATH)).toMatchObject(spring({ metadata: { 'management.port': '8080', canary: 'yes' } }))
+    expect((await eureka('DELETE', PATH)).status).toBe(200)
+    expect((await eureka('GET', 'apps/ORDERS')).status).toBe(404)
+  },
+)
 
 test('eureka - an override outlasts registrations, and only an instance that is UP is in service', async () => {
   const { eureka, native } = await serving()

@@ -247,7 +247,7 @@ describe('in-memory server - delays', () => {
     expect(await measure(session.call(ping, undefined))).toBeGreaterThanOrEqual(29)
   })
 
-  test('in-memory server - a large reply arrives complete after a delay', async () => {
+  test('in-memory server - a large reply arrives complete after a delay', { tags: ['ci'] }, async () => {
     await using server = await inMemoryServer()
     await using session = await RawSession.connect(server.endpoint)
     const data = Buffer.alloc(1_000_000, 'x')

@@ -11,7 +11,7 @@ const PASSING = { health: () => ({ check: () => true }) }
 
 test(
   'any program - each copy learns the servers, the cluster, its number and a port',
-  { tags: ['quick'] },
+  { tags: ['ci'] },
   async () => {
     const { agent, untilUp, connect, name } = await open()
     await agent(
@@ -105,7 +105,7 @@ env -i sleep 600 & echo $! >> pids
 (setsid sleep 600 & echo $! >> pids)
 echo $$ >> pids; wait`
 
-test('processes - all of a killed copy end before its successor starts', { tags: ['quick'] }, async () => {
+test('processes - all of a killed copy end before its successor starts', { tags: ['ci'] }, async () => {
   const { agent: start, lines, path } = await open({ 'family.sh': FAMILY })
   const agent = await start(['sh', path('family.sh')])
   const pids = await eventually(() => lines('pids').length === 4 && lines('pids').map(Number))

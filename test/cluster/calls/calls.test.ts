@@ -95,7 +95,7 @@ test('calls - a durable one leaves no job behind', async () => {
   expect((await cluster.status()).jobs.filter(({ task }) => task === 'failsOnce')).toEqual([])
 })
 
-test('calls - one goes on when the leader and then its worker are killed', async () => {
+test('calls - one goes on when the leader and then its worker are killed', { tags: ['quick'] }, async () => {
   const trace = join(folder.path, 'trace')
   const end = join(folder.path, 'end')
   const runs = (): string[] => readFileSync(trace, 'utf8').trim().split('\n')

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { deferred } from '@conclave/core'
 import { eventually } from '@conclave/testing'
 import {

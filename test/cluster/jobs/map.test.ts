@@ -29,27 +29,23 @@ describe('map on one slot', () => {
   const add = (task: string, input?: unknown, options = {}) =>
     scene.cluster.queue('maps').add(task, input, options)
 
-  test(
-    'the inputs are read once, and the job stays until its task has ended',
-    { tags: ['quick'] },
-    async () => {
-      const task = await add('sum', { count: 5_000, log: scene.path('once'), waits: true })
-      const jobId = await jobOf(task, 2)
-      expect((await task.info()).steps[0]).toMatchObject({
-        kind: 'job',
-        subject: 'square',
-        state: 'succeeded',
-      })
-      expect(await (await scene.cluster.job(jobId)).record()).toMatchObject({
-        state: 'finished',
-        parentId: task.id,
-      })
-      await task.send('go')
-      expect(await task.result()).toEqual({ total: sumOfSquares(5_000), taskCount: 5_000, failedCount: 0 })
-      expect(scene.lines('once')).toEqual(['inputs'])
-      await removal(scene, jobId)
-    },
-  )
+  test('the inputs are read once, and the job stays until its task has ended', { tags: ['ci'] }, async () => {
+    const task = await add('sum', { count: 5_000, log: scene.path('once'), waits: true })
+    const jobId = await jobOf(task, 2)
+    expect((await task.info()).steps[0]).toMatchObject({
+      kind: 'job',
+      subject: 'square',
+      state: 'succeeded',
+    })
+    expect(await (await scene.cluster.job(jobId)).record()).toMatchObject({
+      state: 'finished',
+      parentId: task.id,
+    })
+    await task.send('go')
+    expect(await task.result()).toEqual({ total: sumOfSquares(5_000), taskCount: 5_000, failedCount: 0 })
+    expect(scene.lines('once')).toEqual(['inputs'])
+    await removal(scene, jobId)
+  })
 
   test('rich and large values arrive in order, and similar names are different jobs', async () => {
     const task = await add('richValues', null, { encoding: 'rich' })

@@ -266,4 +266,8 @@ class History {
 
 const engines: readonly HostEngine[] = IS_LONG ? ['embedded server', 'Apache ZooKeeper'] : ['embedded server']
 
-describe.each(engines)('three hosts, on %s', { tags: ['root'] }, threeHosts)
+describe.each(engines)(
+  'three hosts, on %s',
+  { tags: IS_LONG ? ['root', 'apache-zookeeper'] : ['root'] },
+  threeHosts,
+)

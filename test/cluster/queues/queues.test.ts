@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { connectCluster, type QueueFailure } from '@conclave/cluster'
 import { eventually } from '@conclave/testing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
@@ -56,7 +58,7 @@ describe('queues on two nodes', () => {
     expect(await (await queue.add('repeat', 2)).result()).toBe('xx')
   })
 
-  test('an order key keeps its order across retries', async () => {
+  test('an order key keeps its order across retries', { tags: ['quick'] }, async () => {
     const trace = scene.path('ordered')
     const queue = scene.cluster.queue('ordered', { defaults: { orderKey: 'k', backoff: { delayMs: 20 } } })
     const tasks = await queue.addMany(
@@ -105,7 +107,7 @@ describe('queues on two nodes', () => {
     expect(starts('limits')).toHaveLength(4)
   })
 
-  test('tasks with a rate limit do not gather behind busy slots', async () => {
+  test('tasks with a rate limit do not gather behind busy slots', { tags: ['quick'] }, async () => {
     const input = { trace: scene.path('paced'), name: 'p', gate: scene.path('paced-gate') }
     const queue = scene.cluster.queue('paced')
     await queue.configure({ rateLimit: { max: 100, durationMs: DAY_MS } })
@@ -117,15 +119,19 @@ describe('queues on two nodes', () => {
     expect(stats).toMatchObject({ running: NODE.slots, waiting: 30 - NODE.slots })
   })
 
-  test('a duplicate stands for the first task, also for a period after its end', async () => {
-    const queue = scene.cluster.queue('dedup')
-    const first = await queue.add('echo', 1, { dedupKey: 'k', dedupMs: DAY_MS })
-    await first.result()
-    const second = await queue.add('echo', 2, { dedupKey: 'k' })
-    expect([second.id, second.isDuplicate, await second.result()]).toEqual([first.id, true, 1])
-    await (await queue.add('echo', 3, { dedupKey: 'short' })).result()
-    expect(await (await queue.add('echo', 4, { dedupKey: 'short' })).result()).toBe(4)
-  })
+  test(
+    'a duplicate stands for the first task, also for a period after its end',
+    { tags: ['quick'] },
+    async () => {
+      const queue = scene.cluster.queue('dedup')
+      const first = await queue.add('echo', 1, { dedupKey: 'k', dedupMs: DAY_MS })
+      await first.result()
+      const second = await queue.add('echo', 2, { dedupKey: 'k' })
+      expect([second.id, second.isDuplicate, await second.result()]).toEqual([first.id, true, 1])
+      await (await queue.add('echo', 3, { dedupKey: 'short' })).result()
+      expect(await (await queue.add('echo', 4, { dedupKey: 'short' })).result()).toBe(4)
+    },
+  )
 
   test('debouncing replaces a waiting task, and never loses the last change', async () => {
     const [trace, gate] = [scene.path('debounce'), scene.path('debounce-gate')]
@@ -140,38 +146,42 @@ describe('queues on two nodes', () => {
     expect(scene.lines('debounce')).toEqual(['start first', 'end first', 'start last', 'end last'])
   })
 
-  test('a dead letter keeps its input and error, and runs again on request', async () => {
-    const queue = scene.cluster.queue('dead')
-    const failures: QueueFailure[] = []
-    const following = (async () => {
-      for await (const failure of queue.failures()) if (failures.push(failure) === 4) break
-    })()
-    const input = scene.path('needed')
-    const tasks = await queue.addMany([1, 2].map(() => ({ task: 'needsFile', input, attempts: 2 })))
-    for (const task of tasks)
-      await expect(task.result()).rejects.toMatchObject({ code: 'TASK_FAILED', error: { code: 'MISSING' } })
-    await following
-    expect(
-      failures
-        .filter(({ id }) => id === tasks[0]!.id)
-        .map(({ attempt, retryAtMs }) => [attempt, retryAtMs !== undefined]),
-    ).toEqual([
-      [1, true],
-      [2, false],
-    ])
-    const page = await queue.list({ state: 'dead', limit: 1 })
-    expect(page.tasks).toMatchObject([
-      { id: tasks[0]!.id, input, attempts: 2, error: { message: 'no file' } },
-    ])
-    expect(await queue.list({ state: 'dead', after: page.next })).toMatchObject({
-      tasks: [{ id: tasks[1]!.id }],
-      next: undefined,
-    })
-    scene.write('needed')
-    expect(await tasks[0]!.retry()).toBe(true)
-    expect(await queue.retryDead()).toBe(1)
-    expect(await Promise.all(tasks.map(task => task.result()))).toEqual(['found', 'found'])
-  })
+  test(
+    'a dead letter keeps its input and error, and runs again on request',
+    { tags: ['quick'] },
+    async () => {
+      const queue = scene.cluster.queue('dead')
+      const failures: QueueFailure[] = []
+      const following = (async () => {
+        for await (const failure of queue.failures()) if (failures.push(failure) === 4) break
+      })()
+      const input = scene.path('needed')
+      const tasks = await queue.addMany([1, 2].map(() => ({ task: 'needsFile', input, attempts: 2 })))
+      for (const task of tasks)
+        await expect(task.result()).rejects.toMatchObject({ code: 'TASK_FAILED', error: { code: 'MISSING' } })
+      await following
+      expect(
+        failures
+          .filter(({ id }) => id === tasks[0]!.id)
+          .map(({ attempt, retryAtMs }) => [attempt, retryAtMs !== undefined]),
+      ).toEqual([
+        [1, true],
+        [2, false],
+      ])
+      const page = await queue.list({ state: 'dead', limit: 1 })
+      expect(page.tasks).toMatchObject([
+        { id: tasks[0]!.id, input, attempts: 2, error: { message: 'no file' } },
+      ])
+      expect(await queue.list({ state: 'dead', after: page.next })).toMatchObject({
+        tasks: [{ id: tasks[1]!.id }],
+        next: undefined,
+      })
+      scene.write('needed')
+      expect(await tasks[0]!.retry()).toBe(true)
+      expect(await queue.retryDead()).toBe(1)
+      expect(await Promise.all(tasks.map(task => task.result()))).toEqual(['found', 'found'])
+    },
+  )
 
   test('each attempt has a higher fencing token', async () => {
     const queue = scene.cluster.queue('tokens')

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import type { QueuedTask } from '@conclave/cluster'
 import { eventually } from '@conclave/testing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
@@ -24,15 +26,19 @@ describe.each(MODES)('steps on one slot, with $mode', ({ threads }) => {
   const add = (task: string, input?: unknown, options = {}) =>
     scene.cluster.queue('flows').add(task, input, options)
 
-  test('a flow runs each step and each child once, and holds no slot while it waits', async () => {
-    const task = await add('publish', { trace: scene.path('publish'), photos: ['a', 'b'] })
-    await parked(task, 'approved')
-    expect(await (await add('echo', 1)).result()).toBe(1)
-    await task.send('approved', 'Ada')
-    const images = ['small a', 'small b']
-    expect(await task.result()).toEqual({ id: 'create', images, approver: 'Ada', line: 'announce' })
-    expect(scene.lines('publish')).toEqual(['create', ...images, 'announce'])
-  })
+  test(
+    'a flow runs each step and each child once, and holds no slot while it waits',
+    { tags: ['quick'] },
+    async () => {
+      const task = await add('publish', { trace: scene.path('publish'), photos: ['a', 'b'] })
+      await parked(task, 'approved')
+      expect(await (await add('echo', 1)).result()).toBe(1)
+      await task.send('approved', 'Ada')
+      const images = ['small a', 'small b']
+      expect(await task.result()).toEqual({ id: 'create', images, approver: 'Ada', line: 'announce' })
+      expect(scene.lines('publish')).toEqual(['create', ...images, 'announce'])
+    },
+  )
 
   test('a task that ends its thread goes on behind its recorded steps', async () => {
     expect(await (await add('exitsOnce', { trace: scene.path('exits') })).result()).toBe('last')
@@ -262,21 +268,25 @@ describe('steps', () => {
   })
 })
 
-test('steps - a new leader goes on with parked tasks, and with a step in flight', async () => {
-  await using scene = await TaskCluster.start({ tasks: [] }, { tasks, slots: 4, threads: 1 })
-  const queue = scene.cluster.queue('flows')
-  const waiting = await queue.add('publish', { trace: scene.path('waiting'), photos: ['a'] })
-  const running = await queue.add('gatedStep', { trace: scene.path('running'), gate: scene.path('gate') })
-  const racing = await queue.add('stepOrEvent', { gate: scene.path('race-gate') })
-  await eventually(() => expect(scene.lines('running')).toContain('gated'))
-  await parked(waiting, 'approved')
-  await eventually(async () => expect((await racing.info()).steps).toHaveLength(1))
-  await scene.nodes[0]!.close()
-  scene.write('gate')
-  await racing.send('go', 'event')
-  await waiting.send('approved')
-  expect(await Promise.all([running.result(), racing.result()])).toEqual(['last', 'event'])
-  await waiting.result()
-  expect(scene.lines('running')).toEqual(['first', 'gated', 'last'])
-  expect(scene.lines('waiting')).toEqual(['create', 'small a', 'announce'])
-})
+test(
+  'steps - a new leader goes on with parked tasks, and with a step in flight',
+  { tags: ['quick'] },
+  async () => {
+    await using scene = await TaskCluster.start({ tasks: [] }, { tasks, slots: 4, threads: 1 })
+    const queue = scene.cluster.queue('flows')
+    const waiting = await queue.add('publish', { trace: scene.path('waiting'), photos: ['a'] })
+    const running = await queue.add('gatedStep', { trace: scene.path('running'), gate: scene.path('gate') })
+    const racing = await queue.add('stepOrEvent', { gate: scene.path('race-gate') })
+    await eventually(() => expect(scene.lines('running')).toContain('gated'))
+    await parked(waiting, 'approved')
+    await eventually(async () => expect((await racing.info()).steps).toHaveLength(1))
+    await scene.nodes[0]!.close()
+    scene.write('gate')
+    await racing.send('go', 'event')
+    await waiting.send('approved')
+    expect(await Promise.all([running.result(), racing.result()])).toEqual(['last', 'event'])
+    await waiting.result()
+    expect(scene.lines('running')).toEqual(['first', 'gated', 'last'])
+    expect(scene.lines('waiting')).toEqual(['create', 'small a', 'announce'])
+  },
+)

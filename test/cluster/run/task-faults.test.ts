@@ -12,7 +12,7 @@ const TIMED_OUT = { status: 'failed', error: { name: 'TaskTimeoutError' } }
 describe.concurrent.each(MODES)('faulty tasks on one node, with $mode', ({ threads }) => {
   test(
     "a library's promise is awaited, and a failure keeps its causes, codes and fields",
-    { tags: ['quick'] },
+    { tags: ['ci'] },
     async () => {
       await using scene = await TaskCluster.start({ threads })
       const closed = createServer().listen(0, '127.0.0.1')

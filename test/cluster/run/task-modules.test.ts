@@ -43,7 +43,7 @@ function startNode(scene: TaskCluster, options: string, flags: string[] = []) {
 describe.concurrent('resources', () => {
   test.for(MODES)(
     'with $mode - open once before the first task, never on an idle leader, and close in reverse',
-    { tags: ['quick'] },
+    { tags: ['ci'] },
     async ({ threads }) => {
       await using scene = await TaskCluster.start()
       const tasks = withResources(scene)

@@ -79,7 +79,7 @@ test('result that JSON would change - fails the attempt with its field', async (
   expect(await cluster.call('summary', 1, rich)).toStrictEqual({ seen: new Map([['a', 1]]), mean: NaN })
 })
 
-test('types of results - say in which form a value arrives', { tags: 'compiler' }, () => {
+test('types of results - say in which form a value arrives', () => {
   const pathOf = relative => fileURLToPath(new URL(relative, import.meta.url))
   const flags =
     '--ignoreConfig --noEmit --strict --skipLibCheck --module nodenext --target esnext --types node'

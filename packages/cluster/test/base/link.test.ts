@@ -124,7 +124,7 @@ describe('link', () => {
     ])
   })
 
-  it('worker with many held tasks - can link', async () => {
+  it('worker with many held tasks - can link', { tags: ['ci'] }, async () => {
     const items = Array.from({ length: 50_000 }, (_, index) => [index, 1] as const)
     const held = [{ jobId: 'j', items }]
     const opened = deferred<WorkerIntroduction>()

@@ -47,7 +47,7 @@ const oneKills = (index: number): TaskBehaviour => (index === 17 ? 'killsWorker'
 const MANY_ATTEMPTS = { attempts: 100 }
 
 describe('cluster simulation', () => {
-  it('leader and workers - every task is recorded exactly once despite faults', { tags: ['quick'] }, () => {
+  it('leader and workers - every task is recorded exactly once despite faults', () => {
     forEachSeed(random => {
       const taskCount = between(random, 0, 100)
       finish({ taskCount, job: MANY_ATTEMPTS, behaviour: succeeds, random }, between(random, 0, 40))

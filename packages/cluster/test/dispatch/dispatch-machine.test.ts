@@ -116,18 +116,22 @@ describe('dispatch machine', () => {
     expect(load('second')).toEqual([])
   })
 
-  it("results that come one by one from the leader's own node - do not each write the list of its tasks", () => {
-    const driver = new Driver()
-    driver.isChecking = false
-    driver.link('self', { isSelf: true })
-    driver.tick(SELF_AFTER_MS)
-    const assigned = assignments(driver.load(job('j', 5_000)))
-    for (const each of assigned)
-      for (const item of each.items)
-        assigned.push(...assignments(driver.commit(driver.step(results({ ...each, items: [item] }, '1')))))
-    expect(assigned.flatMap(({ items }) => items)).toHaveLength(5_000)
-    expect(assigned.reduce((sum, { begun }) => sum + begun!.items.length, 0)).toBeLessThan(10 * 5_000)
-  })
+  it(
+    "results that come one by one from the leader's own node - do not each write the list of its tasks",
+    { tags: ['ci'] },
+    () => {
+      const driver = new Driver()
+      driver.isChecking = false
+      driver.link('self', { isSelf: true })
+      driver.tick(SELF_AFTER_MS)
+      const assigned = assignments(driver.load(job('j', 5_000)))
+      for (const each of assigned)
+        for (const item of each.items)
+          assigned.push(...assignments(driver.commit(driver.step(results({ ...each, items: [item] }, '1')))))
+      expect(assigned.flatMap(({ items }) => items)).toHaveLength(5_000)
+      expect(assigned.reduce((sum, { begun }) => sum + begun!.items.length, 0)).toBeLessThan(10 * 5_000)
+    },
+  )
 
   it('long tasks after short ones - leave work for a worker that joins later', () => {
     const driver = new Driver()

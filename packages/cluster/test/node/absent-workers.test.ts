@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { describe, expect, test } from 'vitest'
 import { withApplications, type Applications } from '../support/applications.ts'
 
@@ -114,25 +116,22 @@ describe('a worker without a link', () => {
       ['an order key', {}, { orderKey: 'k' }],
       ['a limit of the queue', { concurrency: 1 }, {}],
       ['a limit of a key', { keyConcurrency: 1 }, { key: 'k' }],
-    ] as const)(
-      'aborts a task with %s before it moves, if the link never returns',
-      { tags: ['ci'] },
-      ([, settings, options]) =>
-        story(async ({ queue, told, block, addRival, replaceLeader }) => {
-          await queue.configure(settings)
-          const first = await queue.add('first', 500_000, options)
-          await addRival()
-          const heal = block('w')
-          if (leader === 'a new leader') await replaceLeader()
-          await resultsOf([first, await queue.add('second', 0, options)])
-          expect(told).toEqual([
-            'first begins on w',
-            'first aborts on w',
-            'first begins on rival',
-            'second begins on rival',
-          ])
-          heal()
-        })(),
+    ] as const)('aborts a task with %s before it moves, if the link never returns', ([, settings, options]) =>
+      story(async ({ queue, told, block, addRival, replaceLeader }) => {
+        await queue.configure(settings)
+        const first = await queue.add('first', 500_000, options)
+        await addRival()
+        const heal = block('w')
+        if (leader === 'a new leader') await replaceLeader()
+        await resultsOf([first, await queue.add('second', 0, options)])
+        expect(told).toEqual([
+          'first begins on w',
+          'first aborts on w',
+          'first begins on rival',
+          'second begins on rival',
+        ])
+        heal()
+      })(),
     )
 
     test(

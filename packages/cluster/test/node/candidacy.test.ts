@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import type { ZooKeeper } from '@conclave/client'
 import { silentLogger } from '@conclave/core'
 import { afterEach, beforeEach, expect, test } from 'vitest'

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { Permission, type Acl, type ZooKeeper } from '@conclave/client'
 import { codeOf } from '@conclave/core'
 import { describe, expect, test } from 'vitest'
@@ -138,27 +140,23 @@ async function whileWorking<T>(
 }
 
 describe('leader - a corrupt job fails with a reason, and other jobs continue', () => {
-  test.each(Object.entries(CORRUPTIONS))(
-    '%s, before there is a leader',
-    { tags: ['ci'] },
-    async (_what, [code, corrupt]) => {
-      await using coordination = await SimulatedCoordination.start()
-      const { layout } = coordination
-      const { zk } = await coordination.connect()
-      const corrupted = await submit(coordination, 2)
-      const sound = await submit(coordination, 1)
-      await corrupt({ zk, layout, jobId: corrupted.id })
-      const { leader, failures } = await electLeader(coordination)
-      const worker = new ScriptedWorker('w')
-      await worker.listen(coordination.simulated)
-      const ends = Promise.all([endOf(corrupted), endOf(sound)])
-      await leader.start()
-      leader.workerAdded(worker.instance)
-      expect(await whileWorking(coordination, worker, ends)).toEqual([code, [0]])
-      expect(failures).toEqual([])
-      await leader.close()
-    },
-  )
+  test.each(Object.entries(CORRUPTIONS))('%s, before there is a leader', async (_what, [code, corrupt]) => {
+    await using coordination = await SimulatedCoordination.start()
+    const { layout } = coordination
+    const { zk } = await coordination.connect()
+    const corrupted = await submit(coordination, 2)
+    const sound = await submit(coordination, 1)
+    await corrupt({ zk, layout, jobId: corrupted.id })
+    const { leader, failures } = await electLeader(coordination)
+    const worker = new ScriptedWorker('w')
+    await worker.listen(coordination.simulated)
+    const ends = Promise.all([endOf(corrupted), endOf(sound)])
+    await leader.start()
+    leader.workerAdded(worker.instance)
+    expect(await whileWorking(coordination, worker, ends)).toEqual([code, [0]])
+    expect(failures).toEqual([])
+    await leader.close()
+  })
 
   test('record that the leader may not read', async () => {
     await using coordination = await SimulatedCoordination.start()

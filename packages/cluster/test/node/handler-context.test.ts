@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { once } from 'node:events'
 import { optionsError } from '@conclave/core'
 import { expect, test } from 'vitest'

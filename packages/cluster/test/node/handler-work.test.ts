@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { once } from 'node:events'
 import { expect, test } from 'vitest'
 import { handlerNameOf } from '../../src/base/tasks/task-names.ts'

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { ConclaveError, deferred } from '@conclave/core'
 import { expect, test, vi } from 'vitest'
 import { RetryLaterError, UnrecoverableError } from '../../src/index.ts'
@@ -17,24 +19,20 @@ function definePool(close: () => unknown = () => {}) {
   return { opened, use: () => pool.value.isOpen, [Symbol.dispose]: () => void definedResources().pop() }
 }
 
-test(
-  'resources - stay open until the last worker of any connection has finished its task',
-  { tags: ['ci'] },
-  () =>
-    withApplications(async ({ connect, world, logged }) => {
-      using pool = definePool(() => Promise.reject(new Error('stuck')))
-      const [a, b] = [await connect('a'), await connect('b')]
-      const last = await a.work(() => world.sleep(5_000).then(pool.use))
-      const others = [await a.work(String, {}, 'r'), await b.work(String, {}, 'r')]
-      const task = await a.queue.add('use', null, { attempts: 1 })
-      await world.sleep(2_000)
-      for (const worker of [...others, ...others]) await worker.close()
-      expect(pool.opened).toEqual([{ isOpen: true }])
-      await last[Symbol.asyncDispose]()
-      expect([await task.result(), pool.opened]).toEqual([true, [{ isOpen: false }]])
-      expect(logged('a resource failed to close')).toMatchObject([{ level: 'warn', reason: 'Error: stuck' }])
-    }),
-)
+test('resources - stay open until the last worker of any connection has finished its task', () =>
+  withApplications(async ({ connect, world, logged }) => {
+    using pool = definePool(() => Promise.reject(new Error('stuck')))
+    const [a, b] = [await connect('a'), await connect('b')]
+    const last = await a.work(() => world.sleep(5_000).then(pool.use))
+    const others = [await a.work(String, {}, 'r'), await b.work(String, {}, 'r')]
+    const task = await a.queue.add('use', null, { attempts: 1 })
+    await world.sleep(2_000)
+    for (const worker of [...others, ...others]) await worker.close()
+    expect(pool.opened).toEqual([{ isOpen: true }])
+    await last[Symbol.asyncDispose]()
+    expect([await task.result(), pool.opened]).toEqual([true, [{ isOpen: false }]])
+    expect(logged('a resource failed to close')).toMatchObject([{ level: 'warn', reason: 'Error: stuck' }])
+  }))
 
 test('resources - open again for a worker that starts while they close', () =>
   withApplications(async ({ connect, world }) => {
@@ -61,7 +59,7 @@ test('resources - close once if a further worker comes and goes while they close
     expect(closes).toBe(1)
   }))
 
-test('worker - tells the end of each attempt once', { tags: ['ci'] }, () =>
+test('worker - tells the end of each attempt once', () =>
   withApplications(async ({ connect, world }) => {
     const { work, queue } = await connect('a')
     const worker = await work({
@@ -103,8 +101,7 @@ test('worker - tells the end of each attempt once', { tags: ['ci'] }, () =>
     expect(() => worker.on('done' as never, String)).toThrow(
       "no event 'done'; it has started, succeeded, failed, interrupted, warning, error",
     )
-  }),
-)
+  }))
 
 test('worker - follows its controls, and a closed one cannot steer the heir of its name', () =>
   withApplications(async ({ connect, world }) => {
@@ -144,7 +141,7 @@ test('worker - a closing connection lets its task finish, and starts no further 
     expect((await b.cluster.status()).workers).toEqual([])
   }))
 
-test('worker - without a leader, each one warns, and the log has one line', { tags: ['ci'] }, () =>
+test('worker - without a leader, each one warns, and the log has one line', () =>
   withApplications(async ({ connect, world, logged }) => {
     using warning = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
     const [a, silent, deaf] = [
@@ -166,8 +163,7 @@ test('worker - without a leader, each one warns, and the log has one line', { ta
     const text = expect.stringContaining('has no leader')
     expect([heard, warning.mock.calls]).toEqual([[text, text, text], [[text, 'ConclaveWarning']]])
     expect(logged('has no leader')).toMatchObject([{ level: 'warn' }])
-  }),
-)
+  }))
 
 test('worker - a node that fails says why, and the next worker gets a new node', () =>
   withApplications(async ({ connect, world }) => {

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import type { ZooKeeper } from '@conclave/client'
 import { deferred } from '@conclave/core'
 import { expect, test } from 'vitest'
@@ -278,29 +280,25 @@ test("leader - keeps the times of a new job after the servers' clock was set bac
   await leader.close()
 })
 
-test(
-  'leader - knows which tasks with one attempt have begun on the workers that died with the last leader',
-  { tags: ['ci'] },
-  async () => {
-    await using coordination = await SimulatedCoordination.start()
-    const workers = ['u', 'v', 'w'].map(id => new ScriptedWorker(id))
-    for (const worker of workers) await worker.listen(coordination.simulated)
-    const [survivor, ...doomed] = workers as [ScriptedWorker, ...ScriptedWorker[]]
-    const first = await electLeader(coordination, 'first')
-    await first.leader.start()
-    for (const { instance } of doomed) first.leader.workerAdded(instance)
-    const job = await submit(coordination, 3, { attempts: 1 })
-    await coordination.until(() => doomed.every(({ assigned }) => assigned.length === 1), 'the assignments')
-    await first.leader.close()
-    await first.lease.release()
-    const second = await electLeader(coordination, 'second')
-    await second.leader.start()
-    second.leader.workerAdded(survivor.instance)
-    await coordination.until(() => survivor.assigned.length === 1, 'the last task')
-    survivor.finish(job.id, 2)
-    await coordination.until(async () => (await job.record()).state === 'finished', 'the end')
-    expect(survivor.assigned).toEqual([2])
-    expect((await job.record()).end).toMatchObject({ succeeded: 1, failed: 2 })
-    await second.leader.close()
-  },
-)
+test('leader - knows which tasks with one attempt have begun on the workers that died with the last leader', async () => {
+  await using coordination = await SimulatedCoordination.start()
+  const workers = ['u', 'v', 'w'].map(id => new ScriptedWorker(id))
+  for (const worker of workers) await worker.listen(coordination.simulated)
+  const [survivor, ...doomed] = workers as [ScriptedWorker, ...ScriptedWorker[]]
+  const first = await electLeader(coordination, 'first')
+  await first.leader.start()
+  for (const { instance } of doomed) first.leader.workerAdded(instance)
+  const job = await submit(coordination, 3, { attempts: 1 })
+  await coordination.until(() => doomed.every(({ assigned }) => assigned.length === 1), 'the assignments')
+  await first.leader.close()
+  await first.lease.release()
+  const second = await electLeader(coordination, 'second')
+  await second.leader.start()
+  second.leader.workerAdded(survivor.instance)
+  await coordination.until(() => survivor.assigned.length === 1, 'the last task')
+  survivor.finish(job.id, 2)
+  await coordination.until(async () => (await job.record()).state === 'finished', 'the end')
+  expect(survivor.assigned).toEqual([2])
+  expect((await job.record()).end).toMatchObject({ succeeded: 1, failed: 2 })
+  await second.leader.close()
+})

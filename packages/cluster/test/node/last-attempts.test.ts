@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { expect, test } from 'vitest'
 import { refusalOf, withApplications } from '../support/applications.ts'
 

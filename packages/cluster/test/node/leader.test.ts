@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { describe, expect, test } from 'vitest'
 import { DeposedError } from '../../src/base/znodes/apply-fenced.ts'
 import { SELF_AFTER_MS } from '../../src/dispatch/assignment.ts'
@@ -11,25 +13,21 @@ async function listening(coordination: SimulatedCoordination, id: string): Promi
   return worker
 }
 
-test(
-  'leader - takes over the tasks that a worker holds, and hands out only the others',
-  { tags: ['ci'] },
-  async () => {
-    await using coordination = await SimulatedCoordination.start()
-    const job = await submit(coordination, 2)
-    const worker = await listening(coordination, 'w')
-    worker.slots = 2
-    worker.held = [{ jobId: job.id, items: [[0, 1]] }]
-    const { leader, process } = await electLeader(coordination)
-    // The job takes longer to load than the worker to link.
-    process.delay(100)
-    await coordination.passing(leader.start())
-    leader.workerAdded(worker.instance)
-    await coordination.advance(1_000)
-    expect(worker.messages).toMatchObject([{ type: 'assign', items: [[1, 1]] }])
-    await leader.close()
-  },
-)
+test('leader - takes over the tasks that a worker holds, and hands out only the others', async () => {
+  await using coordination = await SimulatedCoordination.start()
+  const job = await submit(coordination, 2)
+  const worker = await listening(coordination, 'w')
+  worker.slots = 2
+  worker.held = [{ jobId: job.id, items: [[0, 1]] }]
+  const { leader, process } = await electLeader(coordination)
+  // The job takes longer to load than the worker to link.
+  process.delay(100)
+  await coordination.passing(leader.start())
+  leader.workerAdded(worker.instance)
+  await coordination.advance(1_000)
+  expect(worker.messages).toMatchObject([{ type: 'assign', items: [[1, 1]] }])
+  await leader.close()
+})
 
 test('leader - assigns nothing until its own worker has reported its tasks', async () => {
   await using coordination = await SimulatedCoordination.start()

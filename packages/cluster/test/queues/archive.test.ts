@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { shuffle } from '@conclave/core'
 import { seededRandom } from '@conclave/testing'
 import { expect, test } from 'vitest'
@@ -44,30 +46,26 @@ async function expectOnlyNamedObjects(rig: ArchiveRig): Promise<void> {
   expect([...rig.objects.data.keys()].sort()).toEqual(await rig.named())
 }
 
-test.for(Object.keys(ORDERS))(
-  'archive - finds each outcome of tasks %s with few reads',
-  { tags: ['ci'] },
-  async order => {
-    const rig = await filled(ORDERS[order]!(6_000).map(id => ({ id })))
-    const { objects, outcomes } = rig
-    const { length: volumes } = rig.ledger.archive.volumes
-    expect(volumes).toBeLessThanOrEqual(5)
-    expect(rig.pageBytes).toBeLessThanOrEqual(SMALL.bytes)
-    await expectOnlyNamedObjects(rig)
-    for (const outcome of outcomes.filter((_, at) => at % 293 === 0)) {
-      objects.reads.length = 0
-      rig.takeOver()
-      expect(objects.reads).toEqual([])
-      expect((await rig.find([outcome.id])).get(outcome.id)).toEqual(outcome)
-      expect(objects.reads.length).toBeLessThanOrEqual(order === 'in order' ? 3 : 2 * volumes + 1)
-    }
-    expect(await rig.lostIds()).toEqual([])
-    rig.takeOver()
+test.for(Object.keys(ORDERS))('archive - finds each outcome of tasks %s with few reads', async order => {
+  const rig = await filled(ORDERS[order]!(6_000).map(id => ({ id })))
+  const { objects, outcomes } = rig
+  const { length: volumes } = rig.ledger.archive.volumes
+  expect(volumes).toBeLessThanOrEqual(5)
+  expect(rig.pageBytes).toBeLessThanOrEqual(SMALL.bytes)
+  await expectOnlyNamedObjects(rig)
+  for (const outcome of outcomes.filter((_, at) => at % 293 === 0)) {
     objects.reads.length = 0
-    expect((await rig.find([FIRST_ID + 2 ** 40, 5, -(2 ** 30)])).size).toBe(0)
+    rig.takeOver()
     expect(objects.reads).toEqual([])
-  },
-)
+    expect((await rig.find([outcome.id])).get(outcome.id)).toEqual(outcome)
+    expect(objects.reads.length).toBeLessThanOrEqual(order === 'in order' ? 3 : 2 * volumes + 1)
+  }
+  expect(await rig.lostIds()).toEqual([])
+  rig.takeOver()
+  objects.reads.length = 0
+  expect((await rig.find([FIRST_ID + 2 ** 40, 5, -(2 ** 30)])).size).toBe(0)
+  expect(objects.reads).toEqual([])
+})
 
 test('archive - counts what is in the store', async () => {
   const rig = await filled()
@@ -162,36 +160,32 @@ async function listAll(rig: ArchiveRig, search: Search): Promise<{ ids: number[]
   }
 }
 
-test.for(['in order', 'with children'])(
-  'archive - lists and counts tasks %s',
-  { tags: ['ci'] },
-  async order => {
-    const rig = await filled(mixed(order))
-    const [since, until] = [rig.outcomes[250]!.endedAtMs, rig.outcomes[750]!.endedAtMs]
-    const cases: [Filter, (outcome: Outcome) => boolean][] = [
-      [{ state: 'succeeded' }, () => true],
-      [{ state: 'failed', error: 'declined' }, () => true],
-      [{ state: 'succeeded', error: 'declined' }, () => false],
-      [{ state: 'cancelled' }, () => true],
-      [{ state: 'succeeded', key: 'customer-3' }, ({ flow }) => flow!.orderKey === 'customer-3'],
-      [{ state: 'succeeded', key: 'own-101' }, ({ flow }) => flow!.ownId === 'own-101'],
-      [{ state: 'succeeded', since, until }, ({ endedAtMs }) => endedAtMs >= since && endedAtMs < until],
-    ]
-    for (const [filter, isMatch] of cases) {
-      const all = rig.outcomes.filter(
-        each => each.name.queue === 'q' && each.status === filter.state && isMatch(each),
-      )
-      expect(await rig.ended.count({ queue: 'q', filter })).toBe(all.length)
-      for (const isNewestFirst of [false, true]) {
-        all.sort((a, b) => (isNewestFirst ? b.endedAtMs - a.endedAtMs || b.id - a.id : a.id - b.id))
-        rig.takeOver()
-        const { ids, mostReads } = await listAll(rig, { queue: 'q', filter, isNewestFirst, limit: 150 })
-        expect(ids).toEqual(all.map(({ id }) => id))
-        if (filter.key === undefined) expect(mostReads).toBeLessThanOrEqual(25)
-      }
+test.for(['in order', 'with children'])('archive - lists and counts tasks %s', async order => {
+  const rig = await filled(mixed(order))
+  const [since, until] = [rig.outcomes[250]!.endedAtMs, rig.outcomes[750]!.endedAtMs]
+  const cases: [Filter, (outcome: Outcome) => boolean][] = [
+    [{ state: 'succeeded' }, () => true],
+    [{ state: 'failed', error: 'declined' }, () => true],
+    [{ state: 'succeeded', error: 'declined' }, () => false],
+    [{ state: 'cancelled' }, () => true],
+    [{ state: 'succeeded', key: 'customer-3' }, ({ flow }) => flow!.orderKey === 'customer-3'],
+    [{ state: 'succeeded', key: 'own-101' }, ({ flow }) => flow!.ownId === 'own-101'],
+    [{ state: 'succeeded', since, until }, ({ endedAtMs }) => endedAtMs >= since && endedAtMs < until],
+  ]
+  for (const [filter, isMatch] of cases) {
+    const all = rig.outcomes.filter(
+      each => each.name.queue === 'q' && each.status === filter.state && isMatch(each),
+    )
+    expect(await rig.ended.count({ queue: 'q', filter })).toBe(all.length)
+    for (const isNewestFirst of [false, true]) {
+      all.sort((a, b) => (isNewestFirst ? b.endedAtMs - a.endedAtMs || b.id - a.id : a.id - b.id))
+      rig.takeOver()
+      const { ids, mostReads } = await listAll(rig, { queue: 'q', filter, isNewestFirst, limit: 150 })
+      expect(ids).toEqual(all.map(({ id }) => id))
+      if (filter.key === undefined) expect(mostReads).toBeLessThanOrEqual(25)
     }
-  },
-)
+  }
+})
 
 test('archive - a key and a count need no search of the bundles', async () => {
   const rig = await filled(mixed('in any order'))

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { codeOf, sleep } from '@conclave/core'
 import { expect, test } from 'vitest'
 import { die, startScene } from '../support/queues/control-scene.ts'
@@ -57,55 +59,47 @@ test('bulk action - refuses a missing or misspelt filter', async () => {
   await expect(queue.empty({ dryrun: true } as never)).rejects.toThrow("'dryRun'")
 })
 
-test(
-  'retryAll - spreads dead letters evenly and in order, and retries each once',
-  { tags: ['ci'] },
-  async () => {
-    await using scene = await startScene(die, { ...RARE_FOLDS, slots: 400 })
-    const { queue, does } = scene
-    await does(queue.addMany(range(1_200).map(input => ({ task: 'work', input }))))
-    await does(queue.drained())
-    await does(queue.pause())
-    expect(await does(queue.retryAll({}, { spreadMs: 1_200 * 60_000 }))).toBe(1_200)
-    await scene.takeOver()
-    await scene.skip(1_100.5 * 60_000)
-    expect(await does(queue.stats())).toMatchObject({ waiting: 1_101, delayed: 99, dead: 0 })
-    scene.begun.length = 0
-    await does(queue.resume())
-    await does(queue.drained())
-    expect(new Set(scene.begun)).toEqual(new Set(range(1_101)))
-    expect(await does(queue.retryAll({}))).toBe(1_101)
-    await does(queue.drained())
-    expect(scene.begun).toHaveLength(2 * 1_101)
-  },
-)
+test('retryAll - spreads dead letters evenly and in order, and retries each once', async () => {
+  await using scene = await startScene(die, { ...RARE_FOLDS, slots: 400 })
+  const { queue, does } = scene
+  await does(queue.addMany(range(1_200).map(input => ({ task: 'work', input }))))
+  await does(queue.drained())
+  await does(queue.pause())
+  expect(await does(queue.retryAll({}, { spreadMs: 1_200 * 60_000 }))).toBe(1_200)
+  await scene.takeOver()
+  await scene.skip(1_100.5 * 60_000)
+  expect(await does(queue.stats())).toMatchObject({ waiting: 1_101, delayed: 99, dead: 0 })
+  scene.begun.length = 0
+  await does(queue.resume())
+  await does(queue.drained())
+  expect(new Set(scene.begun)).toEqual(new Set(range(1_101)))
+  expect(await does(queue.retryAll({}))).toBe(1_101)
+  await does(queue.drained())
+  expect(scene.begun).toHaveLength(2 * 1_101)
+})
 
-test(
-  'cancelAll - goes on under the next leader, in short commits, and starts no task of an order key',
-  { tags: ['ci'] },
-  async () => {
-    await using scene = await startScene(
-      (_, { signal }) => sleep(scene.world.simulated.clock, HOUR_MS, signal),
-      RARE_FOLDS,
-    )
-    const { queue, does, world } = scene
-    await does(queue.add('work', 'head', { orderKey: 'k', delayMs: HOUR_MS }))
-    await does(queue.addMany(range(6_000).map(input => ({ task: 'work', input, orderKey: 'k' }))))
-    const seen = new Set<number>()
-    let moments = 0
-    world.onWrite = leader => {
-      seen.add(leader.leader?.queues?.machine.inspection.stats('q', () => undefined)[0]!.cancelled ?? 0)
-      if (++moments !== 3) return 'pass'
-      world.kill(leader)
-      void scene.start()
-      return 'cut'
-    }
-    expect(await does(queue.cancelAll({}))).toBe(6_001)
-    expect(seen.size).toBeGreaterThan(6)
-    expect(await does(queue.stats())).toMatchObject({ cancelled: 6_001, bytes: 0 })
-    expect(scene.begun).toEqual([])
-  },
-)
+test('cancelAll - goes on under the next leader, in short commits, and starts no task of an order key', async () => {
+  await using scene = await startScene(
+    (_, { signal }) => sleep(scene.world.simulated.clock, HOUR_MS, signal),
+    RARE_FOLDS,
+  )
+  const { queue, does, world } = scene
+  await does(queue.add('work', 'head', { orderKey: 'k', delayMs: HOUR_MS }))
+  await does(queue.addMany(range(6_000).map(input => ({ task: 'work', input, orderKey: 'k' }))))
+  const seen = new Set<number>()
+  let moments = 0
+  world.onWrite = leader => {
+    seen.add(leader.leader?.queues?.machine.inspection.stats('q', () => undefined)[0]!.cancelled ?? 0)
+    if (++moments !== 3) return 'pass'
+    world.kill(leader)
+    void scene.start()
+    return 'cut'
+  }
+  expect(await does(queue.cancelAll({}))).toBe(6_001)
+  expect(seen.size).toBeGreaterThan(6)
+  expect(await does(queue.stats())).toMatchObject({ cancelled: 6_001, bytes: 0 })
+  expect(scene.begun).toEqual([])
+})
 
 test('bulk action - counts a child that its parent has taken along', async () => {
   await using scene = await startScene((input, { spawn }) =>
@@ -133,7 +127,7 @@ test('empty - ends all tasks and waits, and keeps the settings', async () => {
   expect(scene.begun).toEqual(['bad', 'runs'])
 })
 
-test('remove - forgets a queue for good, and a later add creates it again', { tags: ['ci'] }, async () => {
+test('remove - forgets a queue for good, and a later add creates it again', async () => {
   await using scene = await startScene(
     (input, { signal }) => (input === 'hangs' ? sleep(scene.world.simulated.clock, HOUR_MS, signal) : input),
     RARE_FOLDS,

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { sleep } from '@conclave/core'
 import { expect, test } from 'vitest'
 import { z } from 'zod'
@@ -86,23 +88,19 @@ test('change - of the input costs a task neither its turn nor its place in an or
   expect(scene.begun).toEqual([10, 2, 3, 4])
 })
 
-test(
-  'change - gives each of many tasks its own priority, and keeps their other options',
-  { tags: ['ci'] },
-  async () => {
-    await using scene = await startScene(() => Promise.reject(new Error('again')))
-    const { queue, does } = scene
-    await does(queue.configure({ isPaused: true, concurrency: 1 }))
-    const inputs = Array.from({ length: 30 }, (_, at) => at)
-    const tasks = await does(queue.addMany(inputs.map(input => ({ task: 'work', input, attempts: 2 }))))
-    await does(Promise.all(tasks.map((task, priority) => task.change({ priority }))))
-    await scene.takeOver()
-    await does(queue.resume())
-    await does(Promise.allSettled(tasks.map(task => task.result())))
-    expect([...new Set(scene.begun)]).toEqual(inputs.toReversed())
-    expect(scene.begun).toHaveLength(60)
-  },
-)
+test('change - gives each of many tasks its own priority, and keeps their other options', async () => {
+  await using scene = await startScene(() => Promise.reject(new Error('again')))
+  const { queue, does } = scene
+  await does(queue.configure({ isPaused: true, concurrency: 1 }))
+  const inputs = Array.from({ length: 30 }, (_, at) => at)
+  const tasks = await does(queue.addMany(inputs.map(input => ({ task: 'work', input, attempts: 2 }))))
+  await does(Promise.all(tasks.map((task, priority) => task.change({ priority }))))
+  await scene.takeOver()
+  await does(queue.resume())
+  await does(Promise.allSettled(tasks.map(task => task.result())))
+  expect([...new Set(scene.begun)]).toEqual(inputs.toReversed())
+  expect(scene.begun).toHaveLength(60)
+})
 
 test('change - leaves a running task alone, also if the leader is new', async () => {
   await using scene = await startScene()
@@ -208,25 +206,21 @@ test.for([
   ['mail', ['mail']],
   ['ship', ['child', 'mail']],
   ['reserve', ['reserve', 'child', 'mail']],
-] as const)(
-  'retry - from the step %s repeats %j, and keeps the event',
-  { tags: ['ci'] },
-  async ([fromStep, repeated]) => {
-    const runs: string[] = []
-    await using scene = await startScene(checkout(runs))
-    const { queue, does } = scene
-    const task = await does(queue.add('work', 'bad'))
-    await does(task.send('approved', 'Ada'))
-    expect(await scene.endOf(task)).toBe('TASK_FAILED')
-    runs.length = 0
-    await does(queue.pause())
-    expect(await does(task.retry({ input: 'good', fromStep }))).toBe(true)
-    await scene.takeOver()
-    await does(queue.resume())
-    expect([await scene.endOf(task), runs]).toEqual(['Ada', repeated])
-    expect(await does(queue.stats())).toMatchObject({ bytes: 0 })
-  },
-)
+] as const)('retry - from the step %s repeats %j, and keeps the event', async ([fromStep, repeated]) => {
+  const runs: string[] = []
+  await using scene = await startScene(checkout(runs))
+  const { queue, does } = scene
+  const task = await does(queue.add('work', 'bad'))
+  await does(task.send('approved', 'Ada'))
+  expect(await scene.endOf(task)).toBe('TASK_FAILED')
+  runs.length = 0
+  await does(queue.pause())
+  expect(await does(task.retry({ input: 'good', fromStep }))).toBe(true)
+  await scene.takeOver()
+  await does(queue.resume())
+  expect([await scene.endOf(task), runs]).toEqual(['Ada', repeated])
+  expect(await does(queue.stats())).toMatchObject({ bytes: 0 })
+})
 
 test('retry - from a wait waits for another event, and an unknown step changes nothing', async () => {
   await using scene = await startScene(checkout([]))

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { codeOf } from '@conclave/core'
 import { describe, expect, test } from 'vitest'
 import { FRAME_PATIENCE_MS } from '../../src/queues/leader/cold/cold-tasks.ts'
@@ -68,7 +70,7 @@ async function startCold(
 }
 
 describe.for(['waiting', 'delayed', 'dead', 'remembered'] as const)('a %s task on a shelf', state => {
-  test('has its duplicates, and stays there', { tags: ['ci'] }, async () => {
+  test('has its duplicates, and stays there', async () => {
     await using scene = await startCold(state)
     const { queue, does, cold } = scene
     const shelf = scene.shelfOf(cold)
@@ -85,7 +87,7 @@ describe.for(['waiting', 'delayed', 'dead', 'remembered'] as const)('a %s task o
     expect(scene.shelfOf(cold)).toBe(shelf)
   })
 
-  test('has its duplicates from the inbox, also after a takeover', { tags: ['ci'] }, async () => {
+  test('has its duplicates from the inbox, also after a takeover', async () => {
     await using scene = await startCold(state)
     const { world, queue, does, cold } = scene
     await scene.stop()
@@ -141,58 +143,44 @@ describe('a task on a shelf', () => {
     expect([await scene.endOf(scene.cold), await scene.endOf(tasks[30]!)]).toEqual(['changed', 'n30'])
   })
 
-  test(
-    'fails its waits, and can be retried and discarded, if it is a dead letter',
-    { tags: ['ci'] },
-    async () => {
-      await using scene = await startCold('dead')
-      const { does, tasks, cold } = scene
-      expect([await scene.endOf(cold), await does(cold.cancel())]).toEqual(['TASK_FAILED', false])
-      expect(await does(tasks[10]!.discard())).toBe(true)
-      expect(await scene.endOf(tasks[10]!)).toBe('TASK_NOT_FOUND')
-      expect([await does(cold.retry({ input: 'good' })), await scene.endOf(cold)]).toEqual([true, 'good'])
-      expect([await does(tasks[30]!.retry()), await scene.endOf(tasks[30]!)]).toEqual([true, 'TASK_FAILED'])
-      expect(scene.runsOf('bad30')).toBe(2)
-    },
-  )
+  test('fails its waits, and can be retried and discarded, if it is a dead letter', async () => {
+    await using scene = await startCold('dead')
+    const { does, tasks, cold } = scene
+    expect([await scene.endOf(cold), await does(cold.cancel())]).toEqual(['TASK_FAILED', false])
+    expect(await does(tasks[10]!.discard())).toBe(true)
+    expect(await scene.endOf(tasks[10]!)).toBe('TASK_NOT_FOUND')
+    expect([await does(cold.retry({ input: 'good' })), await scene.endOf(cold)]).toEqual([true, 'good'])
+    expect([await does(tasks[30]!.retry()), await scene.endOf(tasks[30]!)]).toEqual([true, 'TASK_FAILED'])
+    expect(scene.runsOf('bad30')).toBe(2)
+  })
 
-  test.for(['link', 'inbox', 'dead store'] as const)(
-    'gets its events in order: %s',
-    { tags: ['ci'] },
-    async way => {
-      await using scene = await startCold('waiting', { prefix: 'wait' })
-      const { world, does, queue, cold } = scene
-      if (way === 'inbox') await scene.stop()
-      world.store.fail = way === 'dead store'
-      await does(queue.task('i20').send('e', 1))
-      await does(cold.send('e', 2))
-      world.store.fail = false
-      await (way === 'inbox' ? scene.start() : scene.takeOver())
-      await does(queue.resume())
-      expect(await scene.endOf(cold)).toEqual([1, 2])
-    },
-  )
+  test.for(['link', 'inbox', 'dead store'] as const)('gets its events in order: %s', async way => {
+    await using scene = await startCold('waiting', { prefix: 'wait' })
+    const { world, does, queue, cold } = scene
+    if (way === 'inbox') await scene.stop()
+    world.store.fail = way === 'dead store'
+    await does(queue.task('i20').send('e', 1))
+    await does(cold.send('e', 2))
+    world.store.fail = false
+    await (way === 'inbox' ? scene.start() : scene.takeOver())
+    await does(queue.resume())
+    expect(await scene.endOf(cold)).toEqual([1, 2])
+  })
 
-  test(
-    'never starts after a cancellation from the inbox, which frees its dedup key',
-    { tags: ['ci'] },
-    async () => {
-      await using scene = await startCold('waiting')
-      const { does, queue, cold, producer } = scene
-      await scene.stop()
-      await does(
-        sendCommand(producer.connection, { type: 'cancel', id: parseTaskId(cold.id)! }, '', undefined),
-      )
-      const next = await does(queue.add('work', 'next', { dedupKey: 'd20' }))
-      await scene.start()
-      await scene.drain()
-      expect([await scene.endOf(cold), await scene.endOf(next), scene.runsOf('n20')]).toEqual([
-        'TASK_CANCELLED',
-        'next',
-        0,
-      ])
-    },
-  )
+  test('never starts after a cancellation from the inbox, which frees its dedup key', async () => {
+    await using scene = await startCold('waiting')
+    const { does, queue, cold, producer } = scene
+    await scene.stop()
+    await does(sendCommand(producer.connection, { type: 'cancel', id: parseTaskId(cold.id)! }, '', undefined))
+    const next = await does(queue.add('work', 'next', { dedupKey: 'd20' }))
+    await scene.start()
+    await scene.drain()
+    expect([await scene.endOf(cold), await scene.endOf(next), scene.runsOf('n20')]).toEqual([
+      'TASK_CANCELLED',
+      'next',
+      0,
+    ])
+  })
 })
 
 describe('an add beside shelves', () => {
@@ -202,7 +190,7 @@ describe('an add beside shelves', () => {
     expect([await scene.endOf(task), scene.reads()]).toEqual(['new', 0])
   })
 
-  test('reads each shelf once for a replay, and writes none', { tags: ['ci'] }, async () => {
+  test('reads each shelf once for a replay, and writes none', async () => {
     await using scene = await startCold('remembered', { count: 200 })
     const { world, queue, does, tasks } = scene
     const pages = world.store.pages()
@@ -216,19 +204,15 @@ describe('an add beside shelves', () => {
     ])
   })
 
-  test(
-    'stays exact if its frame names more shelves than the leader reads in time',
-    { tags: ['ci'] },
-    async () => {
-      await using scene = await startCold('remembered', { count: 400 })
-      const { world, queue, does, tasks } = scene
-      world.store.delayMs = FRAME_PATIENCE_MS / 8
-      const copies = await does(
-        queue.addMany(tasks.map((_, at) => ({ task: 'work', input: 'again', id: `i${at}` }))),
-      )
-      expect(copies.map(({ id }) => id)).toEqual(tasks.map(({ id }) => id))
-    },
-  )
+  test('stays exact if its frame names more shelves than the leader reads in time', async () => {
+    await using scene = await startCold('remembered', { count: 400 })
+    const { world, queue, does, tasks } = scene
+    world.store.delayMs = FRAME_PATIENCE_MS / 8
+    const copies = await does(
+      queue.addMany(tasks.map((_, at) => ({ task: 'work', input: 'again', id: `i${at}` }))),
+    )
+    expect(copies.map(({ id }) => id)).toEqual(tasks.map(({ id }) => id))
+  })
 
   test.for(['down', 'slow'] as const)(
     'is accepted while the store is %s, and later adds run',

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { codeOf, deferred } from '@conclave/core'
 import { expect, test } from 'vitest'
 import type { QueuedTask } from '../../src/queues/client/queued-task.ts'
@@ -113,31 +115,27 @@ test('deadline - a new leader lets the attempt go on that has begun in time', as
   expect(await scene.endOf(task)).toBe('done')
 })
 
-test.for([undefined, 20 * MINUTE_MS])(
-  'deadline - ends tasks in the store, with a delay of %s',
-  { tags: ['ci'] },
-  delayMs => {
-    const world = new ShelfMachine()
-    const ids = world.add(1_000, at => ({
-      delayMs,
-      expiresInMs: at % 2 ? undefined : (at < 500 ? 5 : 10) * MINUTE_MS,
-    }))
-    const expired = () => world.ledger.catalogue.queues.get('q')!.totals.values().next().value!.expired
-    world.takeOver()
-    expect(world.ledger.shelves.size).toBeGreaterThan(50)
-    world.pass(5 * MINUTE_MS - 10_021)
-    expect(expired()).toBeUndefined()
-    world.pass(1)
-    expect(expired()).toBe(250)
-    world.takeOver()
-    expect(world.ledger.storedFormat).toBe(3)
-    world.pass(20 * MINUTE_MS)
-    expect(expired()).toBe(500)
-    expect(world.drain().sort((a, b) => a - b)).toEqual(ids.filter((_, at) => at % 2))
-    world.pass(MINUTE_MS)
-    expect(world.ledger.storedFormat ?? 1).toBeLessThan(3)
-  },
-)
+test.for([undefined, 20 * MINUTE_MS])('deadline - ends tasks in the store, with a delay of %s', delayMs => {
+  const world = new ShelfMachine()
+  const ids = world.add(1_000, at => ({
+    delayMs,
+    expiresInMs: at % 2 ? undefined : (at < 500 ? 5 : 10) * MINUTE_MS,
+  }))
+  const expired = () => world.ledger.catalogue.queues.get('q')!.totals.values().next().value!.expired
+  world.takeOver()
+  expect(world.ledger.shelves.size).toBeGreaterThan(50)
+  world.pass(5 * MINUTE_MS - 10_021)
+  expect(expired()).toBeUndefined()
+  world.pass(1)
+  expect(expired()).toBe(250)
+  world.takeOver()
+  expect(world.ledger.storedFormat).toBe(3)
+  world.pass(20 * MINUTE_MS)
+  expect(expired()).toBe(500)
+  expect(world.drain().sort((a, b) => a - b)).toEqual(ids.filter((_, at) => at % 2))
+  world.pass(MINUTE_MS)
+  expect(world.ledger.storedFormat ?? 1).toBeLessThan(3)
+})
 
 test('deadline - refuses a time that no attempt could meet, and a child with one', async () => {
   await using scene = await startScene((input: number, { spawn }: Context) =>

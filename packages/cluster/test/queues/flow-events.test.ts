@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { describe, expect, test } from 'vitest'
 import { MAX_UNREAD_EVENTS } from '../../src/queues/ledger/tasks/unread-events.ts'
 import { FlowScene } from '../support/queues/flow-scene.ts'
@@ -41,7 +43,6 @@ const reminded = (scene: FlowScene, count: number) =>
 describe('flows - a wait that has lost a race', () => {
   test.each(Object.entries({ ...RACES, 'async functions': HIDDEN_RACE }))(
     'takes no event from a later round, with %s',
-    { tags: ['ci'] },
     async (_, race) => {
       await using scene = await FlowScene.start()
       const task = await addLoop(scene, race, 1)
@@ -144,7 +145,7 @@ describe('flows - unread events', () => {
   test.each([
     ['small', Array(MAX_UNREAD_EVENTS + 1).fill(1)],
     ['large', Array(53).fill('x'.repeat(10_000))],
-  ])('%s ones keep out no awaited event, no early event and no step', { tags: ['ci'] }, async (_, values) => {
+  ])('%s ones keep out no awaited event, no early event and no step', async (_, values) => {
     await using scene = await FlowScene.start()
     const task = await scene.add(async ({ waitFor, step }) => {
       const { length } = await waitFor<string>('go')

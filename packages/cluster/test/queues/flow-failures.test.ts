@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { describe, expect, test } from 'vitest'
 import { UnrecoverableError } from '../../src/base/tasks/unrecoverable-error.ts'
 import { FlowScene } from '../support/queues/flow-scene.ts'
@@ -51,7 +53,7 @@ function limited(concurrency: number, call) {
 }
 
 describe.each(Object.entries(SHAPES))('flows - a failure under %s', (_, shape) => {
-  test('is repeated by the next attempt, and nothing else is', { tags: ['ci'] }, async () => {
+  test('is repeated by the next attempt, and nothing else is', async () => {
     await using scene = await FlowScene.start()
     Object.assign(scene.failures, { b: 2 })
     scene.durations['a'] = 100
@@ -60,27 +62,23 @@ describe.each(Object.entries(SHAPES))('flows - a failure under %s', (_, shape) =
     expect(countsOf(scene.runs)).toEqual({ a: 1, b: 3, c: 1, d: 1 })
   })
 
-  test.each(['step', 'child'])(
-    'is repeated by retry() of the next leader, for a %s',
-    { tags: ['ci'] },
-    async kind => {
-      await using scene = await FlowScene.start()
-      scene.failures['b'] = 1
-      for (const name of NAMES) scene.flows[name] = scene.work(name)
-      const task = await scene.add(
-        ({ step, spawn }) =>
-          shape(name =>
-            kind === 'step' ? step(name, scene.work(name)) : spawn(name, 'flow', name, { attempts: 1 }),
-          ),
-        { attempts: 1 },
-      )
-      expect(await scene.outcome(task)).toBe('dead: b has failed')
-      expect((await scene.info(task)).error).not.toHaveProperty('causes')
-      await scene.takeOver()
-      expect(await scene.retry(task)).toEqual(NAMES)
-      expect(countsOf(scene.runs)).toEqual({ a: 1, b: 2, c: 1, d: 1 })
-    },
-  )
+  test.each(['step', 'child'])('is repeated by retry() of the next leader, for a %s', async kind => {
+    await using scene = await FlowScene.start()
+    scene.failures['b'] = 1
+    for (const name of NAMES) scene.flows[name] = scene.work(name)
+    const task = await scene.add(
+      ({ step, spawn }) =>
+        shape(name =>
+          kind === 'step' ? step(name, scene.work(name)) : spawn(name, 'flow', name, { attempts: 1 }),
+        ),
+      { attempts: 1 },
+    )
+    expect(await scene.outcome(task)).toBe('dead: b has failed')
+    expect((await scene.info(task)).error).not.toHaveProperty('causes')
+    await scene.takeOver()
+    expect(await scene.retry(task)).toEqual(NAMES)
+    expect(countsOf(scene.runs)).toEqual({ a: 1, b: 2, c: 1, d: 1 })
+  })
 })
 
 describe('flows - caught failures', () => {

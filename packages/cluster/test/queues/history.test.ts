@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { actingAs, currentActor } from '@conclave/core'
 import { expect, test } from 'vitest'
 import { addNote, MAX_HISTORY_BYTES, MAX_NOTES_PER_TYPE } from '../../src/queues/ledger/tasks/history.ts'

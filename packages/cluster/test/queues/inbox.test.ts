@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { expect, test } from 'vitest'
 import { encodeLines } from '../../src/queues/model/stored-lines.ts'
 import type { Queue } from '../../src/queues/client/queue.ts'
@@ -21,7 +23,6 @@ test.for([
   ['a sleep', { sleepMs: 10_000 }, 11_000, 'late'],
 ] as const)(
   'inbox - an event races %s by the time of its send: %j, %i ms',
-  { tags: ['ci'] },
   async ([, work, afterMs, result]) => {
     await using scene = await startScene()
     const { world, queue, does } = scene
@@ -53,19 +54,15 @@ test('inbox - a timeout waits for an event that a slow leader has not seen yet',
   expect(await does(producer.task(task.id).result())).toBe('sent')
 })
 
-test(
-  'inbox - a pause behind more tasks than one commit takes lets none of them begin',
-  { tags: ['ci'] },
-  async () => {
-    await using scene = await startScene()
-    const { queue, does, begun } = scene
-    await does(queue.addMany(many(100, { padding: KB.repeat(100) })))
-    await does(queue.pause())
-    await scene.start()
-    expect(await does(queue.stats())).toMatchObject({ waiting: 100, running: 0 })
-    expect(begun).toEqual([])
-  },
-)
+test('inbox - a pause behind more tasks than one commit takes lets none of them begin', async () => {
+  await using scene = await startScene()
+  const { queue, does, begun } = scene
+  await does(queue.addMany(many(100, { padding: KB.repeat(100) })))
+  await does(queue.pause())
+  await scene.start()
+  expect(await does(queue.stats())).toMatchObject({ waiting: 100, running: 0 })
+  expect(begun).toEqual([])
+})
 
 test('inbox - a pause holds the tasks of the last leader back', async () => {
   await using scene = await startScene()
@@ -166,32 +163,27 @@ test('inbox - the id of a duplicate takes an event that is in the inbox too', as
   expect(await does(queue.stats())).toMatchObject({ added: 1, succeeded: 1 })
 })
 
-test(
-  'inbox - the id of a duplicate outlasts the retention while its first task lives',
-  { tags: ['ci'] },
-  async () => {
-    await using scene = await startScene()
-    const { world, queue, does } = scene
-    await does(queue.configure({ retentionMs: 1_000 }))
-    const add = () => does(queue.add('flow', { timeoutMs: HOUR_MS }, { dedupKey: 'k' }))
-    const [first, second] = [await add(), await add()]
-    for (let term = 0; term < 2; term++) {
-      await scene.stop()
-      await scene.start()
-      await world.advance(70_000)
-    }
-    expect(await does(second.info())).toMatchObject({ id: first.id, state: 'parked' })
-    const result = second.result()
-    await does(second.send('go', 'sent'))
-    expect(await does(result)).toBe('sent')
+test('inbox - the id of a duplicate outlasts the retention while its first task lives', async () => {
+  await using scene = await startScene()
+  const { world, queue, does } = scene
+  await does(queue.configure({ retentionMs: 1_000 }))
+  const add = () => does(queue.add('flow', { timeoutMs: HOUR_MS }, { dedupKey: 'k' }))
+  const [first, second] = [await add(), await add()]
+  for (let term = 0; term < 2; term++) {
+    await scene.stop()
+    await scene.start()
     await world.advance(70_000)
-    expect((await does(queue.stats())).bytes).toBe(0)
-  },
-)
+  }
+  expect(await does(second.info())).toMatchObject({ id: first.id, state: 'parked' })
+  const result = second.result()
+  await does(second.send('go', 'sent'))
+  expect(await does(result)).toBe('sent')
+  await world.advance(70_000)
+  expect((await does(queue.stats())).bytes).toBe(0)
+})
 
 test.for(['set by a leader', 'set in the inbox', 'with a leader out of reach'])(
   'inbox - all producers together keep maxBytes: %s',
-  { tags: ['ci'] },
   async when => {
     await using scene = await startScene()
     const { world, queue, does } = scene
@@ -214,7 +206,7 @@ test.for(['set by a leader', 'set in the inbox', 'with a leader out of reach'])(
   },
 )
 
-test('inbox - takes 1,000 queues, so a queue in use keeps its place', { tags: ['ci'] }, async () => {
+test('inbox - takes 1,000 queues, so a queue in use keeps its place', async () => {
   await using scene = await startScene()
   const { producer, queue, does } = scene
   await scene.start()
@@ -233,23 +225,19 @@ test('inbox - takes 1,000 queues, so a queue in use keeps its place', { tags: ['
   expect(await does(queue.add('other', { name: 'kept' }).then(task => task.result()))).toBe('kept')
 })
 
-test(
-  'inbox - an add to a further queue waits for a leader that can forget unused queues',
-  { tags: ['ci'] },
-  async () => {
-    await using scene = await startScene()
-    const { producer, does } = scene
-    await scene.start()
-    const add = (name: string) => producer.queue(name, Infinity).add('work', null, { delayMs: HOUR_MS })
-    const [first] = await does(Promise.all(Array.from({ length: 1_000 }, (_, at) => add(`new${at}`))))
-    await does(first!.cancel())
-    await scene.stop()
-    const further = add('further')
-    await expect(does(producer.queue('hasty', 500).add('work'))).rejects.toMatchObject({ retryable: true })
-    await scene.start()
-    expect(await does(further)).toMatchObject({ isDuplicate: false })
-  },
-)
+test('inbox - an add to a further queue waits for a leader that can forget unused queues', async () => {
+  await using scene = await startScene()
+  const { producer, does } = scene
+  await scene.start()
+  const add = (name: string) => producer.queue(name, Infinity).add('work', null, { delayMs: HOUR_MS })
+  const [first] = await does(Promise.all(Array.from({ length: 1_000 }, (_, at) => add(`new${at}`))))
+  await does(first!.cancel())
+  await scene.stop()
+  const further = add('further')
+  await expect(does(producer.queue('hasty', 500).add('work'))).rejects.toMatchObject({ retryable: true })
+  await scene.start()
+  expect(await does(further)).toMatchObject({ isDuplicate: false })
+})
 
 test('inbox - a copied frame counts from its atMs', async () => {
   await using scene = await startScene()

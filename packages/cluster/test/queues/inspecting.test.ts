@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { expect, test } from 'vitest'
 import { DURATION_BOUNDS_MS, type QueueFailure } from '../../src/queues/model/views.ts'
 import type { ListTasksOptions, Queue } from '../../src/queues/client/queue.ts'
@@ -57,7 +59,6 @@ test.for([
   ['in pages', undefined],
 ] as const)(
   'list - pages through the outcomes %s by their ids, also under the next leader',
-  { tags: ['ci'] },
   async ([, options]) => {
     await using scene = await startScene(2, options)
     const { queue, pass } = scene
@@ -80,7 +81,7 @@ test.for([
   },
 )
 
-test('list - ends a page at 4 MiB of inputs or results', { tags: ['ci'] }, async () => {
+test('list - ends a page at 4 MiB of inputs or results', async () => {
   await using scene = await startScene(2)
   const { queue, pass } = scene
   await pass(queue.pause())
@@ -319,7 +320,7 @@ test('drained - waits for waiting and running tasks, but not for delayed tasks',
   expect(world.history.runs.map(({ endTick }) => endTick !== undefined)).toEqual([true])
 })
 
-test('failures - are no longer kept when the follower leaves its loop', { tags: ['ci'] }, async () => {
+test('failures - are no longer kept when the follower leaves its loop', async () => {
   await using scene = await startScene(2)
   const { world, queue } = scene
   const failures = queue.failures()

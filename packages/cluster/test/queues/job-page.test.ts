@@ -1,3 +1,5 @@
+// @module-tag ci
+
 // What an application needs for its own page of jobs.
 
 import { deferred, sleep } from '@conclave/core'

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { deferred } from '@conclave/core'
 import { expect, test } from 'vitest'
 import { ConnectedQueue } from '../../src/queues/client/connected-queue.ts'

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { describe, expect, test } from 'vitest'
 import { LOAN_MS } from '../../src/queues/ledger/fold.ts'
 import { KIND } from '../support/queues/bare-machine.ts'
@@ -58,7 +60,6 @@ describe('loans', () => {
 
   test.for([false, true])(
     'are read by the next leader, and nothing overtakes them (folded: %s)',
-    { tags: ['ci'] },
     isFolded => {
       const { world, ids } = drained()
       if (isFolded) world.machine.foldSoon()

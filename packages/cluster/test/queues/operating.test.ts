@@ -1,3 +1,5 @@
+// @module-tag ci
+
 // What an operator asks of the queues of a whole node, through the public API.
 
 import { expect, test } from 'vitest'

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { sleep } from '@conclave/core'
 import { expect, test } from 'vitest'
 import { sendCommand } from '../../src/queues/client/commands.ts'

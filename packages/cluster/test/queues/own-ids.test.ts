@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { codeOf } from '@conclave/core'
 import { expect, test } from 'vitest'
 import { startScene } from '../support/queues/control-scene.ts'
@@ -136,28 +138,24 @@ test('own id - has 1 to 512 printable characters, and only an add takes it', asy
   await expect(does(queue.task('x'.repeat(512)).result())).rejects.toThrow('spawn takes no id')
 })
 
-test(
-  'own id - from the inbox is found by another process before the leader has heard of the frame',
-  { tags: ['ci'] },
-  async () => {
-    await using scene = await startScene((_, { waitFor }) => waitFor('paid'))
-    const { queue, does, world } = scene
-    const cutOff = await world.addProducer()
-    cutOff.toPeers.hold()
-    await does(queue.pause())
-    const afterAdd = async <T>(id: string, call: () => Promise<T>): Promise<T> => {
-      const { toServer } = world.leader!
-      await does(cutOff.queue().add('work'))
-      await world.advance(500)
-      toServer.hold('in')
-      await does(cutOff.queue().add('work', null, { id }))
-      world.later(100, () => toServer.heal())
-      return does(call())
-    }
-    await afterAdd('a', () => queue.task('a').send('paid', 1))
-    expect(await afterAdd('b', () => queue.task('b').info())).toMatchObject({ ownId: 'b' })
-    expect(await afterAdd('c', () => queue.cancelAll({ key: 'c' }))).toBe(1)
-    await does(queue.resume())
-    expect(await scene.endOf(queue.task('a'))).toBe(1)
-  },
-)
+test('own id - from the inbox is found by another process before the leader has heard of the frame', async () => {
+  await using scene = await startScene((_, { waitFor }) => waitFor('paid'))
+  const { queue, does, world } = scene
+  const cutOff = await world.addProducer()
+  cutOff.toPeers.hold()
+  await does(queue.pause())
+  const afterAdd = async <T>(id: string, call: () => Promise<T>): Promise<T> => {
+    const { toServer } = world.leader!
+    await does(cutOff.queue().add('work'))
+    await world.advance(500)
+    toServer.hold('in')
+    await does(cutOff.queue().add('work', null, { id }))
+    world.later(100, () => toServer.heal())
+    return does(call())
+  }
+  await afterAdd('a', () => queue.task('a').send('paid', 1))
+  expect(await afterAdd('b', () => queue.task('b').info())).toMatchObject({ ownId: 'b' })
+  expect(await afterAdd('c', () => queue.cancelAll({ key: 'c' }))).toBe(1)
+  await does(queue.resume())
+  expect(await scene.endOf(queue.task('a'))).toBe(1)
+})

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { codeOf } from '@conclave/core'
 import { expect, test, vi } from 'vitest'
 import { z } from 'zod'

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { expect, test } from 'vitest'
 import { startScene } from '../support/queues/control-scene.ts'
 

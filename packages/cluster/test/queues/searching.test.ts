@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import fc from 'fast-check'
 import { expect, test, vi } from 'vitest'
 import { FEED_LENGTH } from '../../src/queues/model/change-feed.ts'
@@ -21,114 +23,106 @@ const KINDS = [
 const START_MS = bareMachine().clock.nowMs
 const maybe = <T>(...values: T[]) => fc.option(fc.constantFrom(...values), { nil: undefined, freq: 2 })
 
-test(
-  'search - finds exactly the matching tasks, in order, wherever the folds have left them',
-  { tags: ['ci'] },
-  async () => {
-    const moves = fc.array(
-      fc.tuple(fc.constantFrom('add', 'add', 'add', 'fail', 'fail', 'succeed', 'cancel', 'fold'), fc.nat(11)),
-      { minLength: 30, maxLength: 120 },
-    )
-    const filters = fc.record({
-      state: maybe<Filter['state']>('waiting', 'delayed', 'dead', 'succeeded', 'cancelled'),
-      ...{ task: maybe('work', 'other'), key: maybe('k0', 'k1'), error: maybe('REASON 1', 'error: ') },
-      ...{ since: maybe(START_MS + 8), until: maybe(START_MS + 20) },
-    })
-    const questions = fc.array(fc.tuple(filters, fc.boolean(), fc.integer({ min: 1, max: 5 })), {
-      minLength: 8,
-    })
-    const property = fc.asyncProperty(moves, questions, async (all, asked) => {
-      const { add, start, machine, flush, fold, clock, responder, searches, info } = bareMachine()
-      const known = new Map<TaskId, ReturnType<typeof info> | undefined>()
-      for (const [move, n] of all) {
-        clock.nowMs += n % 2
-        const placing = { key: `k${n % 4}`, delayMs: n === 5 ? 1e6 : 0 }
-        if (move === 'add') known.set(add([[n % 3, placing]], KINDS)[0]!, undefined)
-        else if (move === 'cancel') machine.cancel([...known.keys()][n] ?? (0 as TaskId))
-        else if (move === 'fold') fold()
-        else start(n % 3)?.(move === 'fail' ? failure(`reason ${n % 2}`) : {})
-        flush()
-        for (const id of known.keys()) if (machine.inspection.inspect(id)) known.set(id, info(id))
-      }
-      for (const [filter, isNewestFirst, limit] of [...asked, ...asked]) {
-        const { state, task, key, error, since = 0, until = Infinity } = filter
-        const isEnded = state === 'succeeded' || state === 'cancelled'
-        const matching = [...known.values()].filter(each => {
-          const { endedAtMs, addedAtMs, history } = each!
-          const texts = history.map(entry => ('error' in entry ? `error: ${entry.error!.message}` : ''))
-          return (
-            each!.queue === 'q' &&
-            (state ? each!.state === state : ['waiting', 'delayed', 'dead'].includes(each!.state)) &&
-            each!.task.endsWith(task ?? '') &&
-            each!.key === (key ?? each!.key) &&
-            (error === undefined || texts.some(text => text.includes(error.toLowerCase()))) &&
-            (endedAtMs ?? addedAtMs) >= since &&
-            (endedAtMs ?? addedAtMs) < until
-          )
+test('search - finds exactly the matching tasks, in order, wherever the folds have left them', async () => {
+  const moves = fc.array(
+    fc.tuple(fc.constantFrom('add', 'add', 'add', 'fail', 'fail', 'succeed', 'cancel', 'fold'), fc.nat(11)),
+    { minLength: 30, maxLength: 120 },
+  )
+  const filters = fc.record({
+    state: maybe<Filter['state']>('waiting', 'delayed', 'dead', 'succeeded', 'cancelled'),
+    ...{ task: maybe('work', 'other'), key: maybe('k0', 'k1'), error: maybe('REASON 1', 'error: ') },
+    ...{ since: maybe(START_MS + 8), until: maybe(START_MS + 20) },
+  })
+  const questions = fc.array(fc.tuple(filters, fc.boolean(), fc.integer({ min: 1, max: 5 })), {
+    minLength: 8,
+  })
+  const property = fc.asyncProperty(moves, questions, async (all, asked) => {
+    const { add, start, machine, flush, fold, clock, responder, searches, info } = bareMachine()
+    const known = new Map<TaskId, ReturnType<typeof info> | undefined>()
+    for (const [move, n] of all) {
+      clock.nowMs += n % 2
+      const placing = { key: `k${n % 4}`, delayMs: n === 5 ? 1e6 : 0 }
+      if (move === 'add') known.set(add([[n % 3, placing]], KINDS)[0]!, undefined)
+      else if (move === 'cancel') machine.cancel([...known.keys()][n] ?? (0 as TaskId))
+      else if (move === 'fold') fold()
+      else start(n % 3)?.(move === 'fail' ? failure(`reason ${n % 2}`) : {})
+      flush()
+      for (const id of known.keys()) if (machine.inspection.inspect(id)) known.set(id, info(id))
+    }
+    for (const [filter, isNewestFirst, limit] of [...asked, ...asked]) {
+      const { state, task, key, error, since = 0, until = Infinity } = filter
+      const isEnded = state === 'succeeded' || state === 'cancelled'
+      const matching = [...known.values()].filter(each => {
+        const { endedAtMs, addedAtMs, history } = each!
+        const texts = history.map(entry => ('error' in entry ? `error: ${entry.error!.message}` : ''))
+        return (
+          each!.queue === 'q' &&
+          (state ? each!.state === state : ['waiting', 'delayed', 'dead'].includes(each!.state)) &&
+          each!.task.endsWith(task ?? '') &&
+          each!.key === (key ?? each!.key) &&
+          (error === undefined || texts.some(text => text.includes(error.toLowerCase()))) &&
+          (endedAtMs ?? addedAtMs) >= since &&
+          (endedAtMs ?? addedAtMs) < until
+        )
+      })
+      if (isNewestFirst) matching.reverse()
+      if (isNewestFirst && isEnded) matching.sort((a, b) => b!.endedAtMs! - a!.endedAtMs!)
+      const listed: string[] = []
+      for (let from: Partial<Search> | undefined = {}; from !== undefined;) {
+        const { views, next, nextAtMs } = await searches.list({
+          queue: 'q',
+          filter,
+          isNewestFirst,
+          limit,
+          ...from,
         })
-        if (isNewestFirst) matching.reverse()
-        if (isNewestFirst && isEnded) matching.sort((a, b) => b!.endedAtMs! - a!.endedAtMs!)
-        const listed: string[] = []
-        for (let from: Partial<Search> | undefined = {}; from !== undefined;) {
-          const { views, next, nextAtMs } = await searches.list({
-            queue: 'q',
-            filter,
-            isNewestFirst,
-            limit,
-            ...from,
-          })
-          expect(views.length).toBe(Math.min(limit, matching.length - listed.length))
-          listed.push(...views.map(({ id }) => formatTaskId(id)))
-          expect(next === undefined).toBe(listed.length === matching.length)
-          from = next === undefined ? undefined : { after: next, afterMs: nextAtMs }
-        }
-        expect(listed).toEqual(matching.map(each => each!.id))
-        expect(await responder.answer({ type: 'count', queue: 'q', filter })).toBe(matching.length)
+        expect(views.length).toBe(Math.min(limit, matching.length - listed.length))
+        listed.push(...views.map(({ id }) => formatTaskId(id)))
+        expect(next === undefined).toBe(listed.length === matching.length)
+        from = next === undefined ? undefined : { after: next, afterMs: nextAtMs }
       }
-    })
-    await fc.assert(property, { seed: 1, numRuns: 20 })
-  },
-)
+      expect(listed).toEqual(matching.map(each => each!.id))
+      expect(await responder.answer({ type: 'count', queue: 'q', filter })).toBe(matching.length)
+    }
+  })
+  await fc.assert(property, { seed: 1, numRuns: 20 })
+})
 
-test(
-  'search - visits about as many tasks as the page has, and looks for a rare task in slices',
-  { tags: ['ci'] },
-  async () => {
-    const { add, fold, searches, ledger } = bareMachine()
-    const many = Array.from({ length: 3 * SLICE_ROWS }, (_, at): FrameItem => [0, { key: `k${at}` }])
-    const ids = add(many)
-    fold()
-    let slices: number[] = []
-    const placeOf = ledger.tasks.placeOf.bind(ledger.tasks)
-    ledger.tasks.placeOf = row => {
-      const at = scan.mock.calls.length - 1
-      slices[at] = (slices[at] ?? 0) + 1
-      return placeOf(row)
-    }
-    const scan = vi.spyOn(RowSource.prototype, 'scan')
-    const list = async (search: Partial<Search>) => {
-      scan.mockClear()
-      slices = []
-      const { views } = await searches.list({ queue: 'q', filter: {}, limit: 10, ...search })
-      return { slices: scan.mock.calls.map((_, at) => slices[at] ?? 0), found: views.map(({ id }) => id) }
-    }
-    for (const [search, found] of [
-      [{}, ids.slice(0, 10)],
-      [{ isNewestFirst: true }, ids.slice(-10).reverse()],
-      [{ after: 30_000 }, ids.slice(30_000, 30_010)],
-    ] as const)
-      expect(await list(search)).toEqual({ slices: [expect.toSatisfy(count => count < 600)], found })
-    const rare = await list({ filter: { key: `k${ids.length - 1}` } })
-    expect(rare.found).toEqual([ids.at(-1)])
-    expect(Math.max(...rare.slices)).toBeLessThan(SLICE_ROWS + 600)
-    for (const search of [
-      { queue: 'other' },
-      { filter: { state: 'dead' } },
-      { filter: { error: 'x' } },
-    ] as const)
-      expect(await list(search)).toEqual({ slices: [0], found: [] })
-  },
-)
+test('search - visits about as many tasks as the page has, and looks for a rare task in slices', async () => {
+  const { add, fold, searches, ledger } = bareMachine()
+  const many = Array.from({ length: 3 * SLICE_ROWS }, (_, at): FrameItem => [0, { key: `k${at}` }])
+  const ids = add(many)
+  fold()
+  let slices: number[] = []
+  const placeOf = ledger.tasks.placeOf.bind(ledger.tasks)
+  ledger.tasks.placeOf = row => {
+    const at = scan.mock.calls.length - 1
+    slices[at] = (slices[at] ?? 0) + 1
+    return placeOf(row)
+  }
+  const scan = vi.spyOn(RowSource.prototype, 'scan')
+  const list = async (search: Partial<Search>) => {
+    scan.mockClear()
+    slices = []
+    const { views } = await searches.list({ queue: 'q', filter: {}, limit: 10, ...search })
+    return { slices: scan.mock.calls.map((_, at) => slices[at] ?? 0), found: views.map(({ id }) => id) }
+  }
+  for (const [search, found] of [
+    [{}, ids.slice(0, 10)],
+    [{ isNewestFirst: true }, ids.slice(-10).reverse()],
+    [{ after: 30_000 }, ids.slice(30_000, 30_010)],
+  ] as const)
+    expect(await list(search)).toEqual({ slices: [expect.toSatisfy(count => count < 600)], found })
+  const rare = await list({ filter: { key: `k${ids.length - 1}` } })
+  expect(rare.found).toEqual([ids.at(-1)])
+  expect(Math.max(...rare.slices)).toBeLessThan(SLICE_ROWS + 600)
+  for (const search of [
+    { queue: 'other' },
+    { filter: { state: 'dead' } },
+    { filter: { error: 'x' } },
+  ] as const)
+    expect(await list(search)).toEqual({ slices: [0], found: [] })
+})
 
 test('search - reads only the pages of outcomes that a list needs', async () => {
   const { add, start, fold, clock, searches, archive } = bareMachine()
@@ -180,7 +174,6 @@ test('failure groups - have counts and times, and their filter chooses exactly t
 
 test.for([MAX_CANDIDATES - 2, MAX_CANDIDATES + 1])(
   'backlog - ranks keys exactly beside %i others',
-  { tags: ['ci'] },
   async count => {
     const { add, responder } = bareMachine()
     const keyed = (key: string, delayMs = 0): FrameItem => [0, { key, delayMs }]
@@ -249,14 +242,10 @@ test('events - yields the changes of a queue in order, and tells of a takeover',
   await reading
 })
 
-test.for([FEED_LENGTH, FEED_LENGTH + 1])(
-  'events - a reader that is %i changes behind',
-  { tags: ['ci'] },
-  count => {
-    const { add, machine } = bareMachine()
-    const from = machine.feeds.open({ queue: 'q' }).read(undefined)
-    const ids = add(Array(count).fill(0))
-    const { hasMissed, changes } = machine.feeds.open({ queue: 'q' }).read(from)
-    expect([hasMissed, changes[0]![1]]).toEqual([count > FEED_LENGTH, ids.at(-FEED_LENGTH)])
-  },
-)
+test.for([FEED_LENGTH, FEED_LENGTH + 1])('events - a reader that is %i changes behind', count => {
+  const { add, machine } = bareMachine()
+  const from = machine.feeds.open({ queue: 'q' }).read(undefined)
+  const ids = add(Array(count).fill(0))
+  const { hasMissed, changes } = machine.feeds.open({ queue: 'q' }).read(from)
+  expect([hasMissed, changes[0]![1]]).toEqual([count > FEED_LENGTH, ids.at(-FEED_LENGTH)])
+})

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { describe, expect, test } from 'vitest'
 import type { TaskId } from '../../src/base/tasks/task-id.ts'
 import { ShelfMachine } from '../support/queues/shelf-machine.ts'
@@ -16,7 +18,7 @@ function readyNeedOf({ ledger: { tasks } }: ShelfMachine, id: TaskId): unknown {
 }
 
 describe('shelves - a task that a running attempt waits for', () => {
-  test.for([500, 999])('may start before the backlog, as number %i', { tags: ['ci'] }, at => {
+  test.for([500, 999])('may start before the backlog, as number %i', at => {
     const world = new ShelfMachine()
     const id = world.add(1_000)[at]!
     expect(settledNeeds(world, id)).toEqual([readyNeedOf(world, id)])

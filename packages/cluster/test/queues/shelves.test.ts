@@ -23,7 +23,7 @@ describe('shelves - a backlog', () => {
     expect([world.ledgerBytes, world.objects.size]).toEqual([SMALL_SHELVES.frontBytes + 200, 16])
   })
 
-  test('runs in order, and each task leaves and returns once', { tags: ['quick'] }, () => {
+  test('runs in order, and each task leaves and returns once', () => {
     const world = new ShelfMachine()
     const ids = world.add(3_000)
     expect(world.ledgerBytes).toBeLessThan(BOUND)
@@ -295,7 +295,7 @@ describe('shelves - time', () => {
 })
 
 describe('shelves - trouble', () => {
-  test('recent tasks go on while the store is down, except within an order key', { tags: ['quick'] }, () => {
+  test('recent tasks go on while the store is down, except within an order key', () => {
     const world = new ShelfMachine()
     const old = [...world.add(500), ...world.add(500, () => ({ orderKey: 'a' }))]
     world.isPrompt = false

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { describe, expect, test } from 'vitest'
 import type { AddOptions } from '../../src/queues/client/queue.ts'
 import type { QueueChanges } from '../../src/queues/model/queue-settings.ts'
@@ -64,21 +66,18 @@ async function startHeld(
 }
 
 describe('the wait after a RetryLaterError', () => {
-  test.for(['endWaits', 'runNow', 'runAllNow'] as const)(
-    'shows its end, and %s ends it for good',
-    { tags: ['ci'] },
-    how =>
-      withApplications(async scene => {
-        const { queue, asking, takeOver, untilMs } = await startHeld(scene, 'queue')
-        const other = await queue.add('work', 'other')
-        await takeOver('second')
-        for (const { waits } of [await queue.stats(), await other.info(), await asking.info()])
-          expect(waits).toMatchObject([{ reason: 'retryLater', untilMs }])
-        expect(Number(await (how === 'runNow' ? asking.runNow() : queue[how]({})))).toBe(1)
-        expect([await asking.result(), await other.result()]).toEqual(['asking', 'other'])
-        await takeOver('third')
-        expect((await queue.stats()).waits).toBeUndefined()
-      }),
+  test.for(['endWaits', 'runNow', 'runAllNow'] as const)('shows its end, and %s ends it for good', how =>
+    withApplications(async scene => {
+      const { queue, asking, takeOver, untilMs } = await startHeld(scene, 'queue')
+      const other = await queue.add('work', 'other')
+      await takeOver('second')
+      for (const { waits } of [await queue.stats(), await other.info(), await asking.info()])
+        expect(waits).toMatchObject([{ reason: 'retryLater', untilMs }])
+      expect(Number(await (how === 'runNow' ? asking.runNow() : queue[how]({})))).toBe(1)
+      expect([await asking.result(), await other.result()]).toEqual(['asking', 'other'])
+      await takeOver('third')
+      expect((await queue.stats()).waits).toBeUndefined()
+    }),
   )
 
   test.for([

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { LeaderElection, type Lease } from '@conclave/recipes'
 import { UsageError } from '@conclave/core'
 import { expect, test } from 'vitest'
@@ -47,43 +49,39 @@ async function finishJobs({ layout }: SimulatedCoordination, { zk }: SimulatedCl
   return [...children].sort()
 }
 
-test(
-  'scheduler - each time runs once, although leaders die, and one is deposed while it sleeps',
-  { tags: ['ci'] },
-  async () => {
-    await using coordination = await SimulatedCoordination.start()
-    const client = await coordination.connect()
-    const schedules = new Schedules(client.zk, coordination.layout, parse)
-    await schedules.set('backup', { times: 'minutely', task: 'work', input: { all: true } })
-    const terms = [await lead(coordination)]
-    for (const fault of ['none', 'frozen', 'closed'] as const) {
-      await coordination.advance(MINUTE_MS)
-      const { process, lease, scheduler } = terms.at(-1)!
-      if (fault === 'none') continue
-      if (fault === 'frozen') process.freeze()
-      else {
-        await coordination.passing(scheduler.close())
-        await coordination.passing(lease.release())
-      }
-      await finishJobs(coordination, client)
-      terms.push(await lead(coordination))
-      process.thaw()
+test('scheduler - each time runs once, although leaders die, and one is deposed while it sleeps', async () => {
+  await using coordination = await SimulatedCoordination.start()
+  const client = await coordination.connect()
+  const schedules = new Schedules(client.zk, coordination.layout, parse)
+  await schedules.set('backup', { times: 'minutely', task: 'work', input: { all: true } })
+  const terms = [await lead(coordination)]
+  for (const fault of ['none', 'frozen', 'closed'] as const) {
+    await coordination.advance(MINUTE_MS)
+    const { process, lease, scheduler } = terms.at(-1)!
+    if (fault === 'none') continue
+    if (fault === 'frozen') process.freeze()
+    else {
+      await coordination.passing(scheduler.close())
+      await coordination.passing(lease.release())
     }
     await finishJobs(coordination, client)
-    await coordination.advance(MINUTE_MS)
-    const ids = await finishJobs(coordination, client)
-    const minutes = ids.map(id => Date.parse(id.replace('backup-', '')) / MINUTE_MS)
-    expect(minutes.length).toBeGreaterThan(2)
-    expect(new Set(minutes).size).toBe(minutes.length)
-    expect(minutes.every(Number.isInteger)).toBe(true)
-    const { inputBytes, taskCount, task } = decodeJobRecord(
-      (await client.zk.getData(coordination.layout.job(ids[0]!))).data,
-      ids[0]!,
-    )
-    expect([task, taskCount, inputBytes]).toEqual(['work', 1, '{"all":true}'.length])
-    for (const { scheduler } of terms) await coordination.passing(scheduler.close())
-  },
-)
+    terms.push(await lead(coordination))
+    process.thaw()
+  }
+  await finishJobs(coordination, client)
+  await coordination.advance(MINUTE_MS)
+  const ids = await finishJobs(coordination, client)
+  const minutes = ids.map(id => Date.parse(id.replace('backup-', '')) / MINUTE_MS)
+  expect(minutes.length).toBeGreaterThan(2)
+  expect(new Set(minutes).size).toBe(minutes.length)
+  expect(minutes.every(Number.isInteger)).toBe(true)
+  const { inputBytes, taskCount, task } = decodeJobRecord(
+    (await client.zk.getData(coordination.layout.job(ids[0]!))).data,
+    ids[0]!,
+  )
+  expect([task, taskCount, inputBytes]).toEqual(['work', 1, '{"all":true}'.length])
+  for (const { scheduler } of terms) await coordination.passing(scheduler.close())
+})
 
 test('scheduler - runs do not overlap, and only the newest missed one is made up for', async () => {
   await using coordination = await SimulatedCoordination.start()

@@ -70,18 +70,22 @@ async function canConnect(ofClient: string, ofServer: string): Promise<boolean> 
   return isConnected
 }
 
-test('credentials - each server has a certificate for its name or address, and only the owner can read anything', async () => {
-  init()
-  const [named, numbered, long] = HOSTS.map(host => new X509Certificate(read(`${host}/server.pem`)))
-  expect([named!.checkHost('zk1'), named!.checkHost('zk2')]).toEqual(['zk1', undefined])
-  expect(numbered!.checkIP('10.0.0.2')).toBe('10.0.0.2')
-  expect(long!.checkHost(LONG_NAME)).toBe(LONG_NAME)
-  expect(await canConnect(folder, folder)).toBe(true)
-  const names = readdirSync(folder, { recursive: true, encoding: 'utf8' })
-  expect(names.filter(name => (statSync(join(folder, name)).mode & 0o077) !== 0)).toEqual([])
-  for (const name of ['client/ca.pem', 'zk1/ca.pem', 'zk1/quorum-ca.pem'])
-    expect(read(name)).not.toContain('PRIVATE KEY')
-})
+test(
+  'credentials - each server has a certificate for its name or address, and only the owner can read anything',
+  { tags: ['ci'] },
+  async () => {
+    init()
+    const [named, numbered, long] = HOSTS.map(host => new X509Certificate(read(`${host}/server.pem`)))
+    expect([named!.checkHost('zk1'), named!.checkHost('zk2')]).toEqual(['zk1', undefined])
+    expect(numbered!.checkIP('10.0.0.2')).toBe('10.0.0.2')
+    expect(long!.checkHost(LONG_NAME)).toBe(LONG_NAME)
+    expect(await canConnect(folder, folder)).toBe(true)
+    const names = readdirSync(folder, { recursive: true, encoding: 'utf8' })
+    expect(names.filter(name => (statSync(join(folder, name)).mode & 0o077) !== 0)).toEqual([])
+    for (const name of ['client/ca.pem', 'zk1/ca.pem', 'zk1/quorum-ca.pem'])
+      expect(read(name)).not.toContain('PRIVATE KEY')
+  },
+)
 
 test('credentials - no certificate outlasts its authority, whose key is not copied', () => {
   const authority = createAuthority('old', nowMs - (30 * 365 - 10) * DAY_MS)
@@ -99,18 +103,22 @@ test('credentials - nothing replaces the secrets of an ensemble', () => {
   expect(() => init(undefined, 30, ['zk4', 'zk5', 'zk6'])).toThrow(/client exists/)
 })
 
-test("renewal - keeps the password and the client's subject, and works with the old files", async () => {
-  init()
-  const { step, before } = renew()
-  expect(step).toBe('renew')
-  expect(read('client/client.json')).toBe(read('client/client.json', before))
-  for (const name of ['client/client.pem', 'zk1/server.pem', 'zk1/quorum.pem']) {
-    const [now, old] = [folder, before].map(from => new X509Certificate(read(name, from)))
-    expect([now!.subject, now!.issuer]).toEqual([old!.subject, old!.issuer])
-    expect(now!.publicKey.equals(old!.publicKey)).toBe(false)
-  }
-  expect([await canConnect(before, folder), await canConnect(folder, before)]).toEqual([true, true])
-})
+test(
+  "renewal - keeps the password and the client's subject, and works with the old files",
+  { tags: ['ci'] },
+  async () => {
+    init()
+    const { step, before } = renew()
+    expect(step).toBe('renew')
+    expect(read('client/client.json')).toBe(read('client/client.json', before))
+    for (const name of ['client/client.pem', 'zk1/server.pem', 'zk1/quorum.pem']) {
+      const [now, old] = [folder, before].map(from => new X509Certificate(read(name, from)))
+      expect([now!.subject, now!.issuer]).toEqual([old!.subject, old!.issuer])
+      expect(now!.publicKey.equals(old!.publicKey)).toBe(false)
+    }
+    expect([await canConnect(before, folder), await canConnect(folder, before)]).toEqual([true, true])
+  },
+)
 
 test(
   'renewal - changes the authority in three steps, each of which works with the one before',

@@ -50,7 +50,7 @@ describe.skipIf(process.platform !== 'linux')('a server that this process has la
     },
   )
 
-  test('starts again right after a crash', async () => {
+  test('starts again right after a crash', { tags: ['ci'] }, async () => {
     await using folder = temporaryFolder()
     await using server = serverIn(folder.path)
     await server.start()

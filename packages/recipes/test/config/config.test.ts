@@ -193,7 +193,7 @@ describe('config - writers', () => {
     )
   })
 
-  test('races - no update is lost', async () => {
+  test('races - no update is lost', { tags: ['ci'] }, async () => {
     const writers = await Promise.all(
       Array.from({ length: 5 }, async () => new Config(await connect(), 'app/limits', { schema })),
     )

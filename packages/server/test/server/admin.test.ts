@@ -23,7 +23,7 @@ async function command(running: TestServer, name: string, method = 'GET'): Promi
   return JSON.parse(await get(running, `/commands/${name}`, method)) as Record<string, unknown>
 }
 
-test('admin pages - every command in the list answers with its name', async () => {
+test('admin pages - every command in the list answers with its name', { tags: ['ci'] }, async () => {
   await using running = await startServer(ALL)
   const list = await get(running, '/commands')
   const names = [...list.matchAll(/href="\/commands\/(\w+)"/g)].map(([, name]) => name!)

@@ -70,7 +70,7 @@ test('quota - the parts of a transaction count together', async () => {
   expect(await codes([write('1'), write('12345678901')])).toEqual([0, QUOTA_EXCEEDED])
 })
 
-test('quota - a large subtree is counted exactly in steps while it changes', async () => {
+test('quota - a large subtree is counted exactly in steps while it changes', { tags: ['ci'] }, async () => {
   let looks = 0
   // Each look takes a millisecond, so the count takes many turns.
   const clock: Clock = { ...nodeClock, nowMs: () => nodeClock.nowMs() + ++looks / 10 }

@@ -21,7 +21,7 @@ const ROUND_TIMEOUT_MS = 600_000
 const MIX_TIMEOUT_MS = Number(SECONDS ?? 0) * 1_000 + ROUND_TIMEOUT_MS
 
 describe('never two holders, and nothing lost', { tags: ['root', 'apache-zookeeper'] }, () => {
-  for (const [site, names] of SERIES.entries())
+  for (const names of SERIES)
     test(`faults on hosts - ${names.join('; ')}`, { timeout: SERIES_TIMEOUT_MS }, async () => {
       await using trial = await Trial.start()
       for (const name of names) {
@@ -60,7 +60,7 @@ describe('never two holders, and nothing lost', { tags: ['root', 'apache-zookeep
 
 // Only `npm run test:chaos` runs these mixes. `test/hub` has the single faults of a hub.
 if (IS_CHAOS) {
-  const options = { tags: ['root'], timeout: MIX_TIMEOUT_MS }
+  const options = { tags: ['root', 'apache-zookeeper'], timeout: MIX_TIMEOUT_MS }
   test('faults on hosts - a mix around a hub with its own server', options, () => sufferMix({ hubs: 1 }))
   test('faults on hosts - a mix around a hub with a remote server', options, () =>
     sufferMix({ hubs: 1, hasRemoteServer: true }),

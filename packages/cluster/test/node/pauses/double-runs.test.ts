@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { expect, test } from 'vitest'
 import type { Application } from '../../support/pauses/hub/application.ts'
 import { withHub, type HubWorld } from '../../support/pauses/hub/hub-world.ts'
@@ -21,7 +23,6 @@ async function begin(world: HubWorld, runMs: number, options: { attempts?: numbe
 
 test.each([1, 3] as const)(
   'double runs - a task with one attempt runs once if the leader loses its result after a new link, on %i hubs',
-  { tags: ['ci'] },
   hubs =>
     withHub(
       async world => {
@@ -42,7 +43,6 @@ test.each([1, 3] as const)(
 
 test.each(['stop', 'crash'] as const)(
   'double runs - a keyed task stays with a worker that returns late after a %s of a hub with slow answers',
-  { tags: ['ci'] },
   end =>
     withHub(async world => {
       const { journal, first, task } = await begin(world, 60_000, { orderKey: 'key' })
@@ -68,21 +68,17 @@ test('double runs - a task that was aborted with WORKER_CUT_OFF runs again with 
     expect(journal.violations).toEqual([])
   }))
 
-test(
-  'double runs - a cancellation that reaches a hub before the registry keeps the key of an absent worker',
-  { tags: ['ci'] },
-  () =>
-    withHub(async world => {
-      const { journal, first, second, task } = await begin(world, 60_000, { orderKey: 'key' })
-      journal.tasks.set('next', { ...journal.tasks.get('task')!, name: 'next', place: 1, runMs: 100 })
-      const next = await second.queue().add('run', 'next', { orderKey: 'key' })
-      await world.hub.stop()
-      first.cutOff()
-      world.answerMs = 400
-      await Promise.all([world.hub.start(), task.cancel()])
-      await world.sleep(30_000)
-      first.reconnect()
-      expect(await next.result()).toBe('next')
-      expect(journal.violations).toEqual([])
-    }),
-)
+test('double runs - a cancellation that reaches a hub before the registry keeps the key of an absent worker', () =>
+  withHub(async world => {
+    const { journal, first, second, task } = await begin(world, 60_000, { orderKey: 'key' })
+    journal.tasks.set('next', { ...journal.tasks.get('task')!, name: 'next', place: 1, runMs: 100 })
+    const next = await second.queue().add('run', 'next', { orderKey: 'key' })
+    await world.hub.stop()
+    first.cutOff()
+    world.answerMs = 400
+    await Promise.all([world.hub.start(), task.cancel()])
+    await world.sleep(30_000)
+    first.reconnect()
+    expect(await next.result()).toBe('next')
+    expect(journal.violations).toEqual([])
+  }))

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { ZooKeeper } from '@conclave/client'
 import { deferred } from '@conclave/core'
 import { expect, test } from 'vitest'
@@ -16,7 +18,6 @@ async function deploy({ hub }: HubWorld, access: HubWorld['hub']['access']): Pro
 
 test.each([3_000, 100_000])(
   'refused connection - adds, handlers and sessions outlast a hub without secrets for %i ms',
-  { tags: ['ci'] },
   refusedMs =>
     withHub(async world => {
       const [app, good] = [await world.connect('app'), world.hub.access]
@@ -91,7 +92,6 @@ test.each([
   ['cluster', 20_000, { waitForRestart: false, outageMs: 30_000 }, ['connected']],
 ] as const)(
   'first connection - a %s whose hub is away for %i ms, with %o',
-  { tags: ['ci'] },
   async (kind, awayMs, more, told) => {
     expect(await connectDuringRestart(kind, awayMs, more)).toEqual(told)
   },

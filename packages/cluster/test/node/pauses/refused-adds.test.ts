@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { expect, test } from 'vitest'
 import { MAX_KINDS, MAX_QUEUES } from '../../../src/queues/model/limits.ts'
 import { withHub } from '../../support/pauses/hub/hub-world.ts'
@@ -5,33 +7,27 @@ import { withHub } from '../../support/pauses/hub/hub-world.ts'
 const LATER = { delayMs: 86_400_000 }
 const LASTING = { code: 'QUEUE_FULL', retryable: false, outcome: 'not-applied' }
 
-test(
-  'hub - refuses a further queue or task name at once, and takes the adds behind it',
-  { tags: ['ci'] },
-  () =>
-    withHub(async world => {
-      const app = await world.connect('app')
-      // A refusal after the wait would never come.
-      const patient = (name: string) => app.host.bind(app.cluster.queue(name, { waitMs: Infinity }))
-      await Promise.all(
-        Array.from({ length: MAX_QUEUES }, (_, at) => patient(`q${at}`).add('work', 1, LATER)),
-      )
-      await expect(patient('further').add('work')).rejects.toMatchObject(LASTING)
+test('hub - refuses a further queue or task name at once, and takes the adds behind it', () =>
+  withHub(async world => {
+    const app = await world.connect('app')
+    // A refusal after the wait would never come.
+    const patient = (name: string) => app.host.bind(app.cluster.queue(name, { waitMs: Infinity }))
+    await Promise.all(Array.from({ length: MAX_QUEUES }, (_, at) => patient(`q${at}`).add('work', 1, LATER)))
+    await expect(patient('further').add('work')).rejects.toMatchObject(LASTING)
 
-      const queue = patient('q0')
-      const names = Array.from({ length: MAX_KINDS - MAX_QUEUES + 1 }, (_, at) => `task${at}`)
-      await expect(queue.addMany(names.map(task => ({ task, input: 1, ...LATER })))).rejects.toMatchObject({
-        added: { length: names.length - 1 },
-        cause: LASTING,
-      })
-      const adds = ['further', 'work', 'further'].map(task => queue.add(task, 1, LATER))
-      expect(await Promise.allSettled(adds)).toMatchObject([
-        { reason: LASTING },
-        { status: 'fulfilled' },
-        { reason: LASTING },
-      ])
-    }),
-)
+    const queue = patient('q0')
+    const names = Array.from({ length: MAX_KINDS - MAX_QUEUES + 1 }, (_, at) => `task${at}`)
+    await expect(queue.addMany(names.map(task => ({ task, input: 1, ...LATER })))).rejects.toMatchObject({
+      added: { length: names.length - 1 },
+      cause: LASTING,
+    })
+    const adds = ['further', 'work', 'further'].map(task => queue.add(task, 1, LATER))
+    expect(await Promise.allSettled(adds)).toMatchObject([
+      { reason: LASTING },
+      { status: 'fulfilled' },
+      { reason: LASTING },
+    ])
+  }))
 
 test('hub - an add waits 30 s for room, and longer for a hub that is away', () =>
   withHub(async world => {

@@ -95,33 +95,29 @@ async function start() {
   }
 }
 
-test.for(Object.keys(HARMS))(
-  'page that %s - is named, and all other tasks go on',
-  { tags: ['quick'] },
-  async harm => {
-    await using scene = await start()
-    const { world, paths, paged } = scene
-    expect(await scene.find()).toEqual([])
-    await HARMS[harm]!(world.zk, paths.page)
-    await scene.takeOver()
-    const hasHeader = harm === 'has changed bytes' || harm === 'is cut'
-    const lost = hasHeader ? `2 tasks (${paged[0]!.id}, ${paged[1]!.id}) in paged` : '2 tasks'
-    const damage = [{ path: paths.page, problem: expect.any(String) as string, lost }]
-    expect(await scene.published()).toEqual(damage)
-    await scene.add('paged')
-    expect(await scene.delayed()).toEqual([1, 4])
-    await expect(world.passing(paged[0]!.result())).rejects.toMatchObject({ code: 'TASK_NOT_FOUND' })
+test.for(Object.keys(HARMS))('page that %s - is named, and all other tasks go on', async harm => {
+  await using scene = await start()
+  const { world, paths, paged } = scene
+  expect(await scene.find()).toEqual([])
+  await HARMS[harm]!(world.zk, paths.page)
+  await scene.takeOver()
+  const hasHeader = harm === 'has changed bytes' || harm === 'is cut'
+  const lost = hasHeader ? `2 tasks (${paged[0]!.id}, ${paged[1]!.id}) in paged` : '2 tasks'
+  const damage = [{ path: paths.page, problem: expect.any(String) as string, lost }]
+  expect(await scene.published()).toEqual(damage)
+  await scene.add('paged')
+  expect(await scene.delayed()).toEqual([1, 4])
+  await expect(world.passing(paged[0]!.result())).rejects.toMatchObject({ code: 'TASK_NOT_FOUND' })
 
-    // The report outlives the fold that drops the page.
-    await world.advance(21_000)
-    await scene.takeOver()
-    expect(await scene.find()).toEqual(damage)
-    expect(await scene.repair()).toEqual(damage)
-    expect(await scene.find()).toEqual([])
-    const copies = (await world.zk.exists(world.layout.setAside))?.numChildren ?? 0
-    expect(copies).toBe(harm === 'is missing' ? 0 : 1)
-  },
-)
+  // The report outlives the fold that drops the page.
+  await world.advance(21_000)
+  await scene.takeOver()
+  expect(await scene.find()).toEqual(damage)
+  expect(await scene.repair()).toEqual(damage)
+  expect(await scene.find()).toEqual([])
+  const copies = (await world.zk.exists(world.layout.setAside))?.numChildren ?? 0
+  expect(copies).toBe(harm === 'is missing' ? 0 : 1)
+})
 
 test('damaged page - leaves the servers with the next fold', async () => {
   await using scene = await start()

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { expect, test } from 'vitest'
 import { storeControlOf } from '../../../src/connect/store-control.ts'
 import { StoreHistory } from '../../../src/storage/store/store-history.ts'
@@ -125,7 +127,6 @@ for (const [deed, act] of Object.entries(DEEDS)) {
 
   test.for(['original', 'copy'])(
     `histories - of a fresh copy and its original, the %s ${deed}, and the other idles`,
-    { tags: ['ci'] },
     async who => {
       await using original = await History.start()
       const copy = await original.copy()
@@ -139,49 +140,38 @@ for (const [deed, act] of Object.entries(DEEDS)) {
   )
 }
 
-test(
-  'histories - three that start at once with equal tickets overwrite nothing',
-  { tags: ['ci'] },
-  async () => {
-    await using original = await History.start()
-    const copy = await original.copy()
-    const all = [original, copy, await copy.copy('third')]
-    original.scene.memory.delayMs = 100
-    for (const each of all) await each.lead()
-    for (const each of all) await each.write()
-    await original.scene.advance(SETTLE_MS)
-    original.scene.memory.delayMs = 0
-    for (const each of all) await each.expectWhole()
-    expect(new Set(await Promise.all(all.map(async each => (await each.control.get()).location))).size).toBe(
-      3,
-    )
-  },
-)
+test('histories - three that start at once with equal tickets overwrite nothing', async () => {
+  await using original = await History.start()
+  const copy = await original.copy()
+  const all = [original, copy, await copy.copy('third')]
+  original.scene.memory.delayMs = 100
+  for (const each of all) await each.lead()
+  for (const each of all) await each.write()
+  await original.scene.advance(SETTLE_MS)
+  original.scene.memory.delayMs = 0
+  for (const each of all) await each.expectWhole()
+  expect(new Set(await Promise.all(all.map(async each => (await each.control.get()).location))).size).toBe(3)
+})
 
-test(
-  'histories - at most one of two claims wins, however their requests overlap',
-  { tags: ['ci'] },
-  async () => {
-    await using original = await History.start()
-    const { scene } = original
-    original.term!.close()
-    const objects = [...scene.memory.objects]
-    for (let slow = 0; slow < 12; slow++) {
-      scene.memory.objects.clear()
-      for (const [key, data] of objects) scene.memory.objects.set(key, data)
-      const rivals = [await original.copy(`a${slow}`), await original.copy(`b${slow}`)]
-      let requests = 0
-      scene.memory.delayMs = () => (requests++ === slow ? 300 : 0)
-      const claims = rivals.map(async ({ layout }) => {
-        const store = scene.connect(layout)
-        return (
-          await new StoreHistory({ zk: scene.zk, layout }, store).claim((await store.read())!, undefined)
-        ).state
-      })
-      expect(await scene.passing(Promise.all(claims))).toContain('lost')
-    }
-  },
-)
+test('histories - at most one of two claims wins, however their requests overlap', async () => {
+  await using original = await History.start()
+  const { scene } = original
+  original.term!.close()
+  const objects = [...scene.memory.objects]
+  for (let slow = 0; slow < 12; slow++) {
+    scene.memory.objects.clear()
+    for (const [key, data] of objects) scene.memory.objects.set(key, data)
+    const rivals = [await original.copy(`a${slow}`), await original.copy(`b${slow}`)]
+    let requests = 0
+    scene.memory.delayMs = () => (requests++ === slow ? 300 : 0)
+    const claims = rivals.map(async ({ layout }) => {
+      const store = scene.connect(layout)
+      return (await new StoreHistory({ zk: scene.zk, layout }, store).claim((await store.read())!, undefined))
+        .state
+    })
+    expect(await scene.passing(Promise.all(claims))).toContain('lost')
+  }
+})
 
 test('histories - the original deletes nothing while a copy, or a copy of that, still reads', async () => {
   await using original = await History.start()
@@ -243,32 +233,28 @@ test("histories - the producer of a copy without a leader keeps its value from t
   expect([scene.memory.values(`${MEMORY_URL}/test-`).length, scene.memory.values().length]).toEqual([0, 1])
 })
 
-test(
-  'histories - unused pages and values stay for their time across takeovers, and a snapshot restores whole',
-  { tags: ['ci'] },
-  async () => {
-    await using cluster = await History.start(4 * SWEEP_MS)
-    const { scene, control } = cluster
-    const { location } = await control.get()
-    const snapshot = await cluster.copy()
-    const values = new StoredValues(scene.zk, cluster.layout, scene.connect())
-    await scene.passing(values.keep('removed', () => [Buffer.alloc(1_000)], expect.unreachable))
-    cluster.drain()
-    for (let term = 0; term < 4; term++) {
-      await cluster.lead()
-      await scene.advance(SWEEP_MS - 1_000)
-    }
-    expect(await control.get()).toMatchObject({
-      objects: { pages: 0, values: 0 },
-      unused: { objects: 2, bytes: 1_022 },
-    })
-    await snapshot.lead()
-    await scene.advance(SWEEP_MS + LOOK_MS)
-    expect([scene.memory.pages(location), scene.memory.values(location)]).toEqual([[], []])
-    await snapshot.expectWhole()
-    expect((await snapshot.control.get()).copiedFrom).toEqual([location])
-  },
-)
+test('histories - unused pages and values stay for their time across takeovers, and a snapshot restores whole', async () => {
+  await using cluster = await History.start(4 * SWEEP_MS)
+  const { scene, control } = cluster
+  const { location } = await control.get()
+  const snapshot = await cluster.copy()
+  const values = new StoredValues(scene.zk, cluster.layout, scene.connect())
+  await scene.passing(values.keep('removed', () => [Buffer.alloc(1_000)], expect.unreachable))
+  cluster.drain()
+  for (let term = 0; term < 4; term++) {
+    await cluster.lead()
+    await scene.advance(SWEEP_MS - 1_000)
+  }
+  expect(await control.get()).toMatchObject({
+    objects: { pages: 0, values: 0 },
+    unused: { objects: 2, bytes: 1_022 },
+  })
+  await snapshot.lead()
+  await scene.advance(SWEEP_MS + LOOK_MS)
+  expect([scene.memory.pages(location), scene.memory.values(location)]).toEqual([[], []])
+  await snapshot.expectWhole()
+  expect((await snapshot.control.get()).copiedFrom).toEqual([location])
+})
 
 test('histories - a hold outlasts the retention until it ends', async () => {
   await using cluster = await History.start()

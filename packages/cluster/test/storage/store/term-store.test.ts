@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { codeOf } from '@conclave/core'
 import { expect, test } from 'vitest'
 import { REQUEST_MS } from '../../../src/storage/store/cluster-store.ts'
@@ -124,7 +126,7 @@ test('store - a deposed leader deletes nothing', async () => {
   expect([scene.failures, scene.memory.pages()]).toEqual([[expect.any(DeposedError)], [name]])
 })
 
-test('store - deletes wait for a backup, and go in batches', { tags: ['ci'] }, async () => {
+test('store - deletes wait for a backup, and go in batches', async () => {
   await using scene = await StoreScene.start(MEMORY_URL)
   const term = await scene.lead()
   const names = await scene.passing(Promise.all(Array.from({ length: 1_002 }, () => term.write(PAGE))))
@@ -235,7 +237,7 @@ test('store - a closing store returns its values, and is gone after the last pag
   expect(await scene.control.get()).toEqual({ state: 'none', movingFrom: [] })
 })
 
-test('store - an upload that ends late does not keep a closing store open', { tags: ['ci'] }, async () => {
+test('store - an upload that ends late does not keep a closing store open', async () => {
   await using scene = await StoreScene.start(MEMORY_URL)
   const { zk, coordination, memory } = scene
   const term = await scene.lead({ values: { unusedOwners: async () => [], takeBack: expect.unreachable } })

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { SimulatedDisk } from '@conclave/testing'
 import { expect, test } from 'vitest'
 import { LOOK_MS } from '../../../src/storage/values/copies-machine.ts'
@@ -34,7 +36,6 @@ test.for([
   ['original', 'copy'],
 ] as const)(
   'marks - a file that the %s has given up stays until the %s has, too',
-  { tags: ['ci'] },
   async ([first, second]) => {
     await using pair = await startPair()
     await pair[first].removeJob()

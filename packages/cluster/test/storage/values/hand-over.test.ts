@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { deferred } from '@conclave/core'
 import { expect, test } from 'vitest'
 import { CHUNK_BYTES } from '../../../src/storage/values/value-files.ts'
@@ -125,7 +127,7 @@ test('drain - the nodes of a machine hand over, and none goes to a drained host'
   expect((await scene.holders()).slice(1)).toEqual(['bc', 'bc', 'bc', 'bc'])
 })
 
-test('drain - waits while no other host can take a value', { tags: ['ci'] }, async () => {
+test('drain - waits while no other host can take a value', async () => {
   await using scene = await ValueScene.start('a')
   await scene.store('a', 'text')
   const { disk, values } = await scene.join('b')

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { expect, test } from 'vitest'
 import { REPLACEMENT_MS, RESTART_MS } from '../../../src/storage/values/patience.ts'
 import { ValueClient } from '../../../src/storage/values/value-client.ts'
@@ -21,7 +23,6 @@ function read(client: ValueClient, reference: ValueReference): { outcome?: strin
 
 test.each([0, 1, 2, 3])(
   'read - if the node dies before chunk %i, another one sends only the rest',
-  { tags: ['ci'] },
   async chunk => {
     await using scene = await ValueScene.start('a', 'b')
     const reference = await scene.store('a', TEXT)

@@ -158,20 +158,24 @@ test('key store - a write without a connection fails, and does not happen later'
   expect(store.state.entries.size).toBe(0)
 })
 
-test('key store - a process that has missed dropped records loads the state again', async () => {
-  await using world = await simulate()
-  const [writer, late] = [await world.serve(), await world.serve()]
-  await writer.store.write(put('gone', 'v'))
-  await late.store.catchUp('fresh', 1_000)
-  late.process.freeze()
-  await writer.store.write({ type: 'delete', key: 'gone' })
-  for (let n = 0; n < 300; n++) await writer.store.write(put('k', String(n)))
-  late.process.thaw()
-  await world.until(late.store.catchUp('fresh', 1_000))
-  expect([...late.store.state.entries.keys()]).toEqual(['k'])
-  expect(late.store.state.entries).toEqual(writer.store.state.entries)
-  expect((await writer.zk.getChildren('/store/log')).children.length).toBeLessThan(140)
-})
+test(
+  'key store - a process that has missed dropped records loads the state again',
+  { tags: ['ci'] },
+  async () => {
+    await using world = await simulate()
+    const [writer, late] = [await world.serve(), await world.serve()]
+    await writer.store.write(put('gone', 'v'))
+    await late.store.catchUp('fresh', 1_000)
+    late.process.freeze()
+    await writer.store.write({ type: 'delete', key: 'gone' })
+    for (let n = 0; n < 300; n++) await writer.store.write(put('k', String(n)))
+    late.process.thaw()
+    await world.until(late.store.catchUp('fresh', 1_000))
+    expect([...late.store.state.entries.keys()]).toEqual(['k'])
+    expect(late.store.state.entries).toEqual(writer.store.state.entries)
+    expect((await writer.zk.getChildren('/store/log')).children.length).toBeLessThan(140)
+  },
+)
 
 test('key store - a process that is far behind never shows half of a transaction', async () => {
   await using world = await simulate()
