@@ -228,19 +228,19 @@ function argumentsOf(command: Command): readonly string[] {
 async function conclave(words: readonly string[]): Promise<{ code: number; stdout: string; stderr: string }> {
   const output = { stdout: '', stderr: '' }
   const spies = (['stdout', 'stderr'] as const).map(name =>
-    vi.spyOn(process[name], 'write').mockImplementation(text => {
+    vi.spyOn(process[name], 'write').mockImplementation((text, onWritten) => {
       output[name] += String(text)
+      if (typeof onWritten === 'function') onWritten()
       return true
     }),
   )
   const home = process.cwd()
-  const cwd = vi.spyOn(process, 'cwd').mockReturnValue(folder.path)
+  process.chdir(folder.path)
   const before = process.stdout.rawListeners('error')
   try {
     return { code: await main(['node', 'conclave', ...words]), ...output }
   } finally {
-    for (const spy of [...spies, cwd]) spy.mockRestore()
-    // `conclave server restart` enters the folder where the server was started.
+    for (const spy of spies) spy.mockRestore()
     process.chdir(home)
     // A command listens until the end of its process.
     for (const listener of process.stdout.rawListeners('error')) {
