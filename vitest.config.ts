@@ -69,7 +69,8 @@ export default defineConfig({
           isolate: false,
         },
       },
-      { test: settingsOf('system') },
+      // A new worker costs a second. But a shard's files vary, and a leak between two of them would be hard to repeat.
+      { test: { ...settingsOf('system'), isolate: tier !== 'quick' } },
     ],
   },
 })
