@@ -1,5 +1,3 @@
-// @module-tag ci
-
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { EmbeddedServerProcess } from '@conclave/testing'
@@ -27,20 +25,16 @@ test('install - publint has no complaint', async () => {
   expect(output.join('\n')).toContain('All good')
 })
 
-test(
-  'install - attw finds correct types for every entry point and module resolution',
-  { tags: ['full'] },
-  async () => {
-    const output = await project.run([
-      join(root, 'node_modules/.bin/attw'),
-      tarball,
-      '--entrypoints',
-      '.',
-      ...TOPICS,
-    ])
-    expect(output.join('\n')).toContain('No problems found')
-  },
-)
+test('install - attw finds correct types for every entry point and module resolution', async () => {
+  const output = await project.run([
+    join(root, 'node_modules/.bin/attw'),
+    tarball,
+    '--entrypoints',
+    '.',
+    ...TOPICS,
+  ])
+  expect(output.join('\n')).toContain('No problems found')
+})
 
 test('install - the package has its license, and those of the packages that it contains', () => {
   expect(readFileSync(join(installed, 'LICENSE'), 'utf8')).toBe(readFileSync(join(root, 'LICENSE'), 'utf8'))
@@ -127,36 +121,32 @@ async function main(): Promise<void> {
 void main()
 `
 
-for (const { version, module, tags } of [
-  { version: 5, module: 'commonjs', tags: [] },
-  { version: 5, module: 'node16', tags: ['full'] },
-  { version: 7, module: 'commonjs', tags: ['full'] },
-  { version: 7, module: 'node16', tags: [] },
+for (const { version, module } of [
+  { version: 5, module: 'commonjs' },
+  { version: 5, module: 'node16' },
+  { version: 7, module: 'commonjs' },
+  { version: 7, module: 'node16' },
 ]) {
-  test(
-    `install - a CommonJS project compiles with TypeScript ${version} and module: ${module}, takes a lock and runs a job`,
-    { tags },
-    async () => {
-      const folder = `${module}-${version}`
-      const compilerOptions = { module, target: 'es2022', strict: true, esModuleInterop: true }
-      project.write({
-        [`${folder}/package.json`]: '{ "type": "commonjs" }',
-        [`${folder}/tsconfig.json`]: JSON.stringify({ compilerOptions }),
-        [`${folder}/main.ts`]: COMMONJS_PROGRAM,
-        [`${folder}/tasks.ts`]: 'export const square = (n: number): number => n * n',
-      })
-      await project.run([
-        process.execPath,
-        version === 5 ? 'node_modules/typescript/bin/tsc' : tsc,
-        '-p',
-        folder,
-      ])
-      expect(await project.run([process.execPath, `${folder}/main.js`])).toEqual(['true true', '49'])
-    },
-  )
+  test(`install - a CommonJS project compiles with TypeScript ${version} and module: ${module}, takes a lock and runs a job`, async () => {
+    const folder = `${module}-${version}`
+    const compilerOptions = { module, target: 'es2022', strict: true, esModuleInterop: true }
+    project.write({
+      [`${folder}/package.json`]: '{ "type": "commonjs" }',
+      [`${folder}/tsconfig.json`]: JSON.stringify({ compilerOptions }),
+      [`${folder}/main.ts`]: COMMONJS_PROGRAM,
+      [`${folder}/tasks.ts`]: 'export const square = (n: number): number => n * n',
+    })
+    await project.run([
+      process.execPath,
+      version === 5 ? 'node_modules/typescript/bin/tsc' : tsc,
+      '-p',
+      folder,
+    ])
+    expect(await project.run([process.execPath, `${folder}/main.js`])).toEqual(['true true', '49'])
+  })
 }
 
-test('install - the types of steps hold with TypeScript 5', { tags: ['full'] }, async () => {
+test('install - the types of steps hold with TypeScript 5', async () => {
   const checks = readFileSync(join(root, 'test/cluster/support/step-types.ts'), 'utf8')
   project.write({
     'step-types.mts': checks
@@ -169,18 +159,15 @@ test('install - the types of steps hold with TypeScript 5', { tags: ['full'] }, 
   ).toEqual([])
 })
 
-test(
-  'install - programs that import the tarballs of the parts share their classes with conclave',
-  { tags: ['full'] },
-  async () => {
-    await using parts = new Project()
-    const whole = await parts.pack()
-    const others = readdirSync(dirname(whole)).filter(name => /^conclave-[a-z]/.test(name))
-    await parts.install(
-      ...[...others, join('on-parts', basename(whole))].map(name => join(dirname(whole), name)),
-    )
-    parts.write({
-      'main.js': `
+test('install - programs that import the tarballs of the parts share their classes with conclave', async () => {
+  await using parts = new Project()
+  const whole = await parts.pack()
+  const others = readdirSync(dirname(whole)).filter(name => /^conclave-[a-z]/.test(name))
+  await parts.install(
+    ...[...others, join('on-parts', basename(whole))].map(name => join(dirname(whole), name)),
+  )
+  parts.write({
+    'main.js': `
       import { NoNodeError } from '@conclave/client'
       import { connectCluster } from '@conclave/cluster'
       import { startGateway } from '@conclave/gateway'
@@ -196,10 +183,9 @@ test(
       const gateway = await startGateway(cluster, { port: 0 })
       console.log((await fetch(new URL('/page.js', gateway.url))).status)
       for (const each of [gateway, cluster, zk, server]) await each.close()`,
-    })
-    expect(await parts.run([process.execPath, 'main.js'])).toEqual(['true', '200'])
-  },
-)
+  })
+  expect(await parts.run([process.execPath, 'main.js'])).toEqual(['true', '200'])
+})
 
 test('install - Jest loads the package with its default settings, and its mocks reach handlers', async () => {
   project.write({
@@ -211,14 +197,11 @@ test('install - Jest loads the package with its default settings, and its mocks 
   expect(JSON.parse(report!)).toMatchObject({ numPassedTests: 2, numFailedTests: 0 })
 })
 
-test(
-  'install - the library for S3 loads only with such a store',
-  { tags: ['full', 'seaweedfs'] },
-  async () => {
-    await using s3 = await S3Server.start()
-    await using server = await EmbeddedServerProcess.start()
-    project.write({
-      's3.js': `import { Session } from 'node:inspector'
+test('install - the library for S3 loads only with such a store', { tags: ['seaweedfs'] }, async () => {
+  await using s3 = await S3Server.start()
+  await using server = await EmbeddedServerProcess.start()
+  project.write({
+    's3.js': `import { Session } from 'node:inspector'
       import { connectCluster } from 'conclave'
       function isLoaded() {
         const [session, urls] = [new Session(), []]
@@ -235,16 +218,13 @@ test(
       await cluster.store.set(process.argv[3])
       console.log((await (await queue.add('twice', 'a'.repeat(300_000))).result()).length, isLoaded())
       await cluster.close()`,
-    })
-    const output = await project.run([process.execPath, 's3.js', server.connectString, s3.url('a')])
-    expect(output).toEqual(['aa false', '600000 true'])
-    // The producer has written the input, and the thread of the worker's node has written the result.
-    const sizes = (await s3.objects('a')).flatMap(({ name, bytes }) =>
-      name.includes('/values/') ? bytes : [],
-    )
-    expect(sizes).toContain(600_002)
-    const command = [join(project.folder, 'node_modules/.bin/conclave'), 'store', 'set', s3.url('b')]
-    await project.run([...command, '--connect', server.connectString])
-    expect(await s3.objects('b')).not.toEqual([])
-  },
-)
+  })
+  const output = await project.run([process.execPath, 's3.js', server.connectString, s3.url('a')])
+  expect(output).toEqual(['aa false', '600000 true'])
+  // The producer has written the input, and the thread of the worker's node has written the result.
+  const sizes = (await s3.objects('a')).flatMap(({ name, bytes }) => (name.includes('/values/') ? bytes : []))
+  expect(sizes).toContain(600_002)
+  const command = [join(project.folder, 'node_modules/.bin/conclave'), 'store', 'set', s3.url('b')]
+  await project.run([...command, '--connect', server.connectString])
+  expect(await s3.objects('b')).not.toEqual([])
+})
