@@ -7,7 +7,7 @@ import { delimiter, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { isProvided, provide, TEST_PROGRAMS, toolOf } from './programs.mjs'
-import { builtRelease, RELEASES } from './releases.mjs'
+import { builtRelease, RELEASES, releaseTag } from './releases.mjs'
 import { root } from './workspaces.mjs'
 import {
   currentZooKeeper,
@@ -47,7 +47,7 @@ export const NEEDS = {
   browser: { ...unpacked('chromium', 'unpack-browser.sh'), requires: 'Debian', canProvide: isDebian },
   ...Object.fromEntries(TEST_PROGRAMS.map(name => [name, program(name)])),
   ...Object.fromEntries(
-    Object.entries(RELEASES).map(([version, commit]) => [`release-${version}`, release(commit)]),
+    Object.entries(RELEASES).map(([version, commit]) => [releaseTag(version), release(commit)]),
   ),
 }
 

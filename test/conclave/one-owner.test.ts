@@ -95,7 +95,7 @@ describe('one owner in containers', { tags: ['root'] }, () => {
 
   test.each(['this release', '0.4.0'])(
     'embedded - a container shares the server of %s, and takes over',
-    { tags: ['release-0.4.0'] },
+    { tags: ['release-0-4-0'] },
     async release => {
       await using containers = new Containers()
       const first = containers.start(application(release === '0.4.0' ? await builtRelease('701fe708') : root))
@@ -116,7 +116,7 @@ describe('one owner in containers', { tags: ['root'] }, () => {
     await counts(containers.start(application()), 1)
   })
 
-  test('0.4.0 first - its server keeps the folder', { tags: ['release-0.4.0'] }, async () => {
+  test('0.4.0 first - its server keeps the folder', { tags: ['release-0-4-0'] }, async () => {
     await using containers = new Containers()
     await portOf(containers.start(server(await builtRelease('701fe708'))))
     expect(await containers.run(server())).toMatch(UNPROVEN)
@@ -127,7 +127,7 @@ describe('one owner in containers', { tags: ['root'] }, () => {
 
   test(
     '0.4.0 second - it removes the lock, so the owner stops, and every acknowledged write stays',
-    { tags: ['release-0.4.0'] },
+    { tags: ['release-0-4-0'] },
     async () => {
       await using containers = new Containers()
       const first = containers.start(server(), { sharesNetwork: true })

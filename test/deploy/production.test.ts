@@ -2,7 +2,12 @@ import { copyFileSync, cpSync, mkdirSync, readdirSync, rmSync, writeFileSync } f
 import { join } from 'node:path'
 import { eventually, TemporaryFolder } from '@conclave/testing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { builtRelease, PREVIOUS_RELEASE, PREVIOUS_VERSION as OLD } from '../../scripts/releases.mjs'
+import {
+  builtRelease,
+  PREVIOUS_RELEASE,
+  PREVIOUS_VERSION as OLD,
+  releaseTag,
+} from '../../scripts/releases.mjs'
 import { readText, root } from '../architecture/repository.ts'
 import { blockOf, shell } from './support/guides.ts'
 import { HubSite, printed, type Variables } from './support/hub-site.ts'
@@ -92,7 +97,7 @@ interface Week {
   readonly secrets: Variables
 }
 
-describe("the operator's week", { tags: [`release-${OLD}`] }, () => {
+describe("the operator's week", { tags: [releaseTag(OLD)] }, () => {
   const tarballs = new TemporaryFolder()
   let oldClone: string
   beforeAll(async () => {

@@ -9,7 +9,7 @@ import { eurekaInstance, serve } from './support/serve.ts'
 
 test(
   'release 3a6d54c - its provider gets only healthy instances, and its own instances are served',
-  { tags: ['release-0.2.0'] },
+  { tags: ['release-0-2-0'] },
   async () => {
     const old = await import(
       pathToFileURL(join(await builtRelease('3a6d54c'), 'packages/conclave/dist/index.js')).href
@@ -36,7 +36,7 @@ test(
 
 test(
   'release a778c4c - its store and its instances open, and both releases can serve them together',
-  { tags: ['release-0.3.0'] },
+  { tags: ['release-0-3-0'] },
   async () => {
     const built = (name: string) =>
       builtRelease('a778c4c').then(
@@ -95,7 +95,7 @@ test(
 
 test(
   "release 701fe708 - it reads and changes instances with Spring's format, gRPC and thresholds",
-  { tags: ['release-0.4.0'] },
+  { tags: ['release-0-4-0'] },
   async () => {
     const folder = await builtRelease('701fe708')
     const built = (name: string) =>

@@ -1,7 +1,7 @@
-// @module-tag release-0.2.0
-// @module-tag release-0.3.0
-// @module-tag release-0.4.0
-// @module-tag release-0.5.0
+// @module-tag release-0-2-0
+// @module-tag release-0-3-0
+// @module-tag release-0-4-0
+// @module-tag release-0-5-0
 
 import { join } from 'node:path'
 import { findDamage } from '@conclave/cluster'

@@ -1,5 +1,5 @@
-// @module-tag release-0.3.0
-// @module-tag release-0.4.0
+// @module-tag release-0-3-0
+// @module-tag release-0-4-0
 
 import { beforeAll, expect, test } from 'vitest'
 import { builtRelease } from '../../scripts/releases.mjs'

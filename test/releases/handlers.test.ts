@@ -1,4 +1,4 @@
-// @module-tag release-0.4.0
+// @module-tag release-0-4-0
 
 import { eventually } from '@conclave/testing'
 import { beforeAll, expect, test } from 'vitest'

@@ -1,7 +1,7 @@
-// @module-tag release-0.1.0
-// @module-tag release-0.2.0
-// @module-tag release-0.3.0
-// @module-tag release-0.4.0
+// @module-tag release-0-1-0
+// @module-tag release-0-2-0
+// @module-tag release-0-3-0
+// @module-tag release-0-4-0
 
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'

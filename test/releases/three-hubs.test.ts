@@ -4,7 +4,7 @@ import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { eventually, TestProcess } from '@conclave/testing'
 import { expect, onTestFailed, test } from 'vitest'
-import { builtRelease, RELEASES } from '../../scripts/releases.mjs'
+import { builtRelease, RELEASES, releaseTag } from '../../scripts/releases.mjs'
 import { HUBS, QUICK_JAVA, ThreeHubs } from '../../bench/support/three-hubs.ts'
 import { startNewerPeer } from '../hub/support/newer-peer.ts'
 import { echo } from './data/flows.mjs'
@@ -18,7 +18,7 @@ for (const [version, commit] of Object.entries<string>(RELEASES))
   if (recordedSince('0.5.0').includes(commit))
     test(
       `three hubs of ${commit} - open with all their data, work beside that release, and report a newer hub`,
-      { tags: [`release-${version}`] },
+      { tags: [releaseTag(version)] },
       () => checkThreeHubs(commit),
     )
 

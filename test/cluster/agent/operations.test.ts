@@ -136,7 +136,7 @@ test('fleet - scales, drains and replaces a lost agent without any node', async 
 
 test(
   'fleet - shares the target with an agent of 0.4.0, which a restart names at once',
-  { tags: ['release-0.4.0'] },
+  { tags: ['release-0-4-0'] },
   async () => {
     const program = join(await builtRelease('701fe708'), 'packages/conclave/bin/conclave.js')
     const { agent: start, conclave, cluster } = await open()

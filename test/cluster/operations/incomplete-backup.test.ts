@@ -28,7 +28,7 @@ async function startWithStore(): Promise<TaskCluster> {
 
 test(
   'backup - fails without the objects, keeps the good file, and saves the rest only on request',
-  { tags: ['release-0.4.0'] },
+  { tags: ['release-0-4-0'] },
   async () => {
     await using scene = await startWithStore()
     const [nightly, rest, old] = ['nightly', 'rest', 'old'].map(name => scene.path(name))

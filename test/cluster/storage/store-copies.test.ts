@@ -187,7 +187,7 @@ test("copies - a repair and a restore on a copy without a leader leave the origi
 
 test(
   'copies - a leader of 0.4.0 in between causes none, and unused objects give way on a full disk',
-  { tags: ['release-0.4.0'] },
+  { tags: ['release-0-4-0'] },
   async () => {
     const release = await builtRelease('701fe708')
     await using scene = await TaskCluster.start()

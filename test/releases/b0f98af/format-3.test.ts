@@ -1,4 +1,4 @@
-// @module-tag release-0.5.0
+// @module-tag release-0-5-0
 
 import { join } from 'node:path'
 import { eventually, freePort, temporaryFolder, TestProcess } from '@conclave/testing'

@@ -1,4 +1,4 @@
-// @module-tag release-0.5.0
+// @module-tag release-0-5-0
 
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
