@@ -10,7 +10,7 @@ export const TIERS = {
 }
 
 /** More shards shorten `.ci/run`, but it then runs each `full` test less often. */
-export const SHARDS = 8
+export const SHARDS = 12
 
 /** Vitest lists the tags of the file first and those of the test last, so the innermost tier wins. */
 export function tierOf(path, tags) {
