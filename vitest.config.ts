@@ -16,10 +16,14 @@ const ofTier = readSources().filter(
 )
 const files = shard === undefined ? ofTier : filesOfShard(ofTier, Number(shard))
 
+/** These files run three Java servers and about 20 busy processes, which would starve any other file. */
+const ALONE = ['test/cluster/node/faults/faults.test.ts']
+
 /** A file that replaces a module cannot share its process, and needs Vite. The tests in `test` need Linux. */
 function projectOf({ path, text }: { path: string; text: string }): string | undefined {
   if (path.startsWith('packages/')) return text.includes('/virtual-modules.ts') ? 'system' : 'unit'
-  return process.platform === 'linux' || tier === undefined ? 'system' : undefined
+  if (process.platform !== 'linux' && tier !== undefined) return undefined
+  return ALONE.includes(path) ? 'alone' : 'system'
 }
 
 function settingsOf(name: string) {
@@ -71,6 +75,7 @@ export default defineConfig({
       },
       // A new worker costs a second. But a shard's files vary, and a leak between two of them would be hard to repeat.
       { test: { ...settingsOf('system'), isolate: tier !== 'quick' } },
+      { test: { ...settingsOf('alone'), maxWorkers: 1, sequence: { groupOrder: 1 } } },
     ],
   },
 })
