@@ -108,7 +108,8 @@ describe('conclave services', () => {
   )
 
   test.concurrent(
-    'serve --acl - other clients of ZooKeeper can read neither instances nor keys', { tags: ['quick'] },
+    'serve --acl - other clients of ZooKeeper can read neither instances nor keys',
+    { tags: ['quick'] },
     async ({ onTestFinished }) => {
       const auth = [{ scheme: 'digest', auth: 'registry:secret' }]
       writeFileSync(join(folder.path, 'client.json'), JSON.stringify({ auth }))

@@ -36,28 +36,32 @@ function hostWith(path: string, actual: string): { disk: Disk } {
 const joinWith = (scene: TaskCluster, disk: string) => scene.join({ ...NODE, valuesFolder: scene.path(disk) })
 const untilLeads = (node: { role: string }) => eventually(() => node.role === 'leader', { what: 'a leader' })
 
-test('store - keeps large values without any node, and beyond the loss of all disks', { tags: ['quick'] }, async () => {
-  await using scene = await TaskCluster.start()
-  const { cluster } = scene
-  await cluster.store.set(scene.path('store'))
-  const task = await cluster.queue('q').add('echo', LARGE)
-  const job = await cluster.submit('echo', [LARGE.repeat(4)])
-  const node = await joinWith(scene, 'disk')
-  await Promise.all([task.result(), all(job.results())])
-  await node.close()
-  rmSync(scene.path('disk'), { recursive: true })
-  expect(await cluster.zk.exists('/conclave/default/value-copies')).toBeNull()
-  expect((await all(job.results()))[0]!.value === LARGE.repeat(4)).toBe(true)
+test(
+  'store - keeps large values without any node, and beyond the loss of all disks',
+  { tags: ['quick'] },
+  async () => {
+    await using scene = await TaskCluster.start()
+    const { cluster } = scene
+    await cluster.store.set(scene.path('store'))
+    const task = await cluster.queue('q').add('echo', LARGE)
+    const job = await cluster.submit('echo', [LARGE.repeat(4)])
+    const node = await joinWith(scene, 'disk')
+    await Promise.all([task.result(), all(job.results())])
+    await node.close()
+    rmSync(scene.path('disk'), { recursive: true })
+    expect(await cluster.zk.exists('/conclave/default/value-copies')).toBeNull()
+    expect((await all(job.results()))[0]!.value === LARGE.repeat(4)).toBe(true)
 
-  await job.remove()
-  await joinWith(scene, 'new')
-  await using elsewhere = await connectCluster({
-    connect: scene.connect,
-    platform: hostWith(scene.path('store'), scene.path('none')),
-  })
-  expect((await elsewhere.task(task.id).result()) === LARGE).toBe(true)
-  await eventually(async () => (await cluster.store.get()).unused!.bytes > 4 * LARGE.length)
-})
+    await job.remove()
+    await joinWith(scene, 'new')
+    await using elsewhere = await connectCluster({
+      connect: scene.connect,
+      platform: hostWith(scene.path('store'), scene.path('none')),
+    })
+    expect((await elsewhere.task(task.id).result()) === LARGE).toBe(true)
+    await eventually(async () => (await cluster.store.get()).unused!.bytes > 4 * LARGE.length)
+  },
+)
 
 test('store - while it is away, a node takes over, a large add succeeds, and a stored input waits', async () => {
   await using scene = await TaskCluster.start()
