@@ -9,7 +9,7 @@ import type {
   WaitItem,
 } from '../base/link/messages.ts'
 import type { WorkerLink } from '../base/link/worker-link.ts'
-import { isBrief, RETURNED, type AttemptResult } from '../base/tasks/outcome.ts'
+import { RETURNED, type AttemptResult } from '../base/tasks/outcome.ts'
 import { decodeQueuedInput } from '../base/tasks/queued-input.ts'
 import { holdsOthers, postponementOf } from '../base/tasks/retry-later.ts'
 import { Interleaver } from './interleaver.ts'
@@ -26,14 +26,7 @@ export type LinkToLeader = Pick<WorkerLink, 'send' | 'close' | 'answersPings'>
 
 type Runner = Pick<
   TaskRunner,
-  | 'reserveIds'
-  | 'step'
-  | 'tellAttempts'
-  | 'tellRelinked'
-  | 'tellDeadlock'
-  | 'tellLimited'
-  | 'lazyResults'
-  | 'hasOneSlot'
+  'reserveIds' | 'step' | 'tellAttempts' | 'tellRelinked' | 'tellDeadlock' | 'tellLimited' | 'lazyResults'
 >
 
 /** A worker's side of its talk with the present leader. It passes assigned tasks to the runner, and their results back. */
@@ -368,7 +361,6 @@ export class Assignments {
               hasMore: effect.hasMore,
             },
             lines,
-            this.#isFollowed(effect),
           )
         }
         return
@@ -377,12 +369,6 @@ export class Assignments {
       case 'left':
         return this.#left.resolve()
     }
-  }
-
-  /** Whether this is the result of a brief task in a single slot, whose next task begins at once. */
-  #isFollowed({ results, hasMore }: WorkerEffect & { readonly type: 'send' }): boolean {
-    if (results.length > 1 || hasMore === true || !isBrief(results[0]!)) return false
-    return this.#runner.hasOneSlot && this.#machine.hasUnfinished
   }
 }
 

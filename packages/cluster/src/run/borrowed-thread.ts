@@ -38,8 +38,8 @@ export class BorrowedThread implements RunningThread {
     this.#port.postMessage(command)
   }
 
-  give(attempts: readonly Attempt[], isFollowed?: true): void {
-    this.#channel.give(attempts, isFollowed)
+  give(attempts: readonly Attempt[]): void {
+    this.#channel.give(attempts)
   }
 
   look(withdraw: boolean, extra?: ThreadOutcome): void {

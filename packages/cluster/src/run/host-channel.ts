@@ -15,7 +15,7 @@ export class HostChannel {
     this.#send = send
   }
 
-  give(attempts: readonly Attempt[], isFollowed?: true): void {
+  give(attempts: readonly Attempt[]): void {
     const firstTicket = (this.#firstTicket + this.#unbegun.length) | 0
     // `map` returns arrays that may have holes, and Node.js copies those to a thread at less than half the speed.
     const [ids, indexes, numbers, inputs]: [number[], number[], number[], string[]] = [[], [], [], []]
@@ -33,7 +33,7 @@ export class HostChannel {
       : undefined
     this.#send({
       type: 'run',
-      chunk: { spec, specs, firstTicket, ids, indexes, numbers, inputs, news, isFollowed },
+      chunk: { spec, specs, firstTicket, ids, indexes, numbers, inputs, news },
     })
   }
 

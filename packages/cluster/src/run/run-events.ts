@@ -150,13 +150,7 @@ export type RunEffect =
   /** A shared thread begins each attempt at once. Any other thread runs one attempt after the other. */
   | { readonly type: 'startThread'; readonly thread: number; readonly isShared: boolean }
   /** The attempts are alike: see `areAlike`. */
-  /** See `ThreadChunk.isFollowed`. */
-  | {
-      readonly type: 'give'
-      readonly thread: number
-      readonly attempts: readonly Attempt[]
-      readonly isFollowed?: true | undefined
-    }
+  | { readonly type: 'give'; readonly thread: number; readonly attempts: readonly Attempt[] }
   /** Answer with `threadSeen`. With `withdraw`, the thread must first be kept from beginning further attempts. */
   | { readonly type: 'look'; readonly thread: number; readonly withdraw: boolean }
   | { readonly type: 'abort'; readonly thread: number; readonly id: number; readonly reason: AbortReason }

@@ -71,10 +71,6 @@ export class RunMachine implements Machine<RunEvent, RunEffect> {
     return this.#threads.count(({ runs }) => runs.size > 0) > 0
   }
 
-  get hasOneSlot(): boolean {
-    return this.#limits.slots.assigned === 1
-  }
-
   /** Returns an attempt that a thread has, and the id of that thread. */
   find(id: number): { readonly attempt: Attempt; readonly thread: number } | undefined {
     for (const thread of this.#threads.all.values())
@@ -349,8 +345,7 @@ export class RunMachine implements Machine<RunEvent, RunEffect> {
 
   #give(thread: ThreadLoad, attempts: readonly Attempt[]): void {
     thread.add(attempts, this.#nowMs)
-    const isFollowed = (thread.isShared && this.hasOneSlot && this.#queues.assigned.length > 0) || undefined
-    this.#effects.push({ type: 'give', thread: thread.id, attempts, isFollowed })
+    this.#effects.push({ type: 'give', thread: thread.id, attempts })
   }
 
   /** Fills the free slots, and starts the threads that are missing. */

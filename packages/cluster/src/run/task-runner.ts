@@ -193,10 +193,6 @@ export class TaskRunner {
   }
 
   /** Ends all threads, even if attempts are running. The threads close their resources first. */
-  get hasOneSlot(): boolean {
-    return this.machine.hasOneSlot
-  }
-
   async close(): Promise<void> {
     this.#loaded.reject(new ClosedError('the threads of tasks'))
     this.#drained.resolve()
@@ -213,7 +209,7 @@ export class TaskRunner {
         return this.#startThread(effect.thread, effect.isShared)
       case 'give':
         this.#stops.resume()
-        return this.#threads.get(effect.thread)?.give(effect.attempts, effect.isFollowed)
+        return this.#threads.get(effect.thread)?.give(effect.attempts)
       case 'look':
         return this.#threads.get(effect.thread)?.look(effect.withdraw)
       case 'abort':

@@ -68,7 +68,7 @@ export function threadProgram(): URL {
 export interface RunningThread {
   readonly memory: ThreadMemory
   send(command: ThreadCommand): void
-  give(attempts: readonly Attempt[], isFollowed?: true): void
+  give(attempts: readonly Attempt[]): void
   look(withdraw: boolean): void
   end(closeWithinMs: number): Promise<boolean>
 }
@@ -110,8 +110,8 @@ export class ThreadHandle implements RunningThread {
     this.#worker.postMessage(command)
   }
 
-  give(attempts: readonly Attempt[], isFollowed?: true): void {
-    this.#channel.give(attempts, isFollowed)
+  give(attempts: readonly Attempt[]): void {
+    this.#channel.give(attempts)
   }
 
   /** Reports the news of the thread. With `withdraw`, the thread begins none of the attempts that it has got so far. */

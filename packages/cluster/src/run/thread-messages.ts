@@ -40,8 +40,6 @@ export interface ThreadChunk {
   readonly inputs: readonly string[]
   /** See `Attempt.news`. Absent if no attempt has any. */
   readonly news?: readonly (readonly string[] | undefined)[] | undefined
-  /** The worker has a single slot, and further attempts wait for it. */
-  readonly isFollowed?: true | undefined
 }
 
 /** The `StepRequests` of a running attempt, as JSON. */

@@ -36,10 +36,6 @@ export class WorkerMachine implements Machine<WorkerEvent, WorkerEffect> {
     return this.#endAtMs !== undefined
   }
 
-  get hasUnfinished(): boolean {
-    return this.#unfinished > 0
-  }
-
   get wakeAtMs(): number | undefined {
     return this.#hasLeft ? undefined : this.#endAtMs
   }

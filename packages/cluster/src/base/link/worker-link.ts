@@ -2,7 +2,6 @@ import type { Clock, Connection } from '@conclave/core'
 import type { HostProcess, SharedSession, Testimony } from '../members/member-process.ts'
 import type { NodeReport } from '../members/node-report.ts'
 import { CONCLAVE_VERSION } from '../members/version.ts'
-import { GatheredResults } from './gathered-results.ts'
 import type { LeaseOffer } from './lease-messages.ts'
 import { LinkError, type LinkEnd, type LinkHandler, type UnstartedLink } from './link.ts'
 import type {
@@ -82,7 +81,6 @@ export class WorkerLink {
   readonly #options: WorkerLinkOptions
   readonly #handler: WorkerLinkHandler
   readonly #link: LinkEnd
-  readonly #results: GatheredResults
   #endReports: (() => void) | undefined
   #service: ServiceHandler | undefined
 
@@ -102,20 +100,15 @@ export class WorkerLink {
       },
     }
     this.#link = startLink(options.connection, options.clock, events)
-    this.#results = new GatheredResults(options.clock, (message, lines) => {
-      // Results often follow. In one write, they share the commit of the steps.
-      if (message.type === 'steps' || message.type === 'begun') this.#link.sendSoon(message, lines)
-      else this.#link.send(message, lines)
-    })
   }
 
-  /** See `GatheredResults` for `mayWait`. */
-  send(message: WorkerMessage, lines: readonly string[] = [], mayWait: boolean = false): void {
-    this.#results.send(message, lines, mayWait)
+  send(message: WorkerMessage, lines: readonly string[] = []): void {
+    // Results often follow. In one write, they share the commit of the steps.
+    if (message.type === 'steps' || message.type === 'begun') this.#link.sendSoon(message, lines)
+    else this.#link.send(message, lines)
   }
 
   close(): void {
-    this.#results.flush()
     this.#link.destroy()
   }
 

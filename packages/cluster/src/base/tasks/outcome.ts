@@ -35,11 +35,3 @@ export function isInterrupted({ end, json }: Ending): boolean {
 export function hasFailed(end: AttemptEnd): boolean {
   return end === 'failed' || end === 'unrecoverable'
 }
-
-/** An attempt is brief below this time, which is about the cost of a message and its answer. */
-const BRIEF_MS = 0.25
-
-/** Whether an attempt has succeeded in less time than its report would take. */
-export function isBrief({ end, runMs }: Pick<AttemptResult, 'end' | 'runMs'>): boolean {
-  return end === 'succeeded' && runMs < BRIEF_MS
-}

@@ -108,8 +108,7 @@ export class Pool {
   /** Returns what the leader must know. `assignments.onOpen` must follow once it has been sent. */
   introduce(link: LinkToLeader, fencingToken: bigint): PoolIntroduction {
     const { name, queue, labels, handlers } = this.#spec
-    const send: LinkToLeader['send'] = (message, lines, mayWait) =>
-      link.send({ pool: name, ...message }, lines, mayWait)
+    const send: LinkToLeader['send'] = (message, lines) => link.send({ pool: name, ...message }, lines)
     const tasks = handlers?.names ?? this.#code!.tasks
     return {
       name,

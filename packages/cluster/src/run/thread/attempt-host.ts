@@ -2,7 +2,7 @@ import { onNextTurn, realClock, YoungMap } from '@conclave/core'
 import { isLogWanted } from '../../base/tasks/attempt-log.ts'
 import { stampOf } from '../../base/tasks/job-stamp.ts'
 import { withMiddleware, type TaskMiddleware } from '../../base/tasks/middleware.ts'
-import { isBrief, RETURNED, type Ending } from '../../base/tasks/outcome.ts'
+import { RETURNED, type Ending } from '../../base/tasks/outcome.ts'
 import { PROGRAM_GRACE_MS, type AbortReason } from '../../base/tasks/task-abort.ts'
 import { describeThrown, failureOf } from '../../base/tasks/task-error.ts'
 import { functionNameOf, MAX_CALL_CHARS } from '../../base/tasks/task.ts'
@@ -27,8 +27,6 @@ import { ThreadJobs } from './thread-jobs.ts'
 
 /** Ends the preparation of an attempt whose session has expired. */
 const STALE = new Error('the session has expired')
-/** After this many brief attempts in a row, the event loop gets a turn. */
-const MAX_IN_ROW = 32
 
 export interface HostOptions extends Pick<ThreadData, 'workerId' | 'isShared' | 'memory' | 'valuesFolder'> {
   readonly tasks: Pick<LoadedTasks, 'find' | 'nameOf'>
@@ -81,10 +79,6 @@ export class AttemptHost {
   /** In a thread that is not shared: lets the next attempt begin. */
   #onFree: (() => void) | undefined
   #isWakingNode = false
-  /** The last attempt of a chunk with `isFollowed`. */
-  #followedId: number | undefined
-  /** How many attempts have followed each other without a turn of the event loop. */
-  #inRow = 0
   #isClosed = false
 
   constructor(data: HostOptions) {
@@ -170,7 +164,6 @@ export class AttemptHost {
       while (this.#mustWait(chunk, at)) await this.#permit.renewal()
       if (this.#isRefused(chunk, at) || !this.#memory.begin(chunk.firstTicket + at)) break
       const attempt = new RunningAttempt(chunk, at, this.#services)
-      if (chunk.isFollowed === true) this.#followedId = attempt.id
       this.#run(attempt)
       // The promise of a task that parks never settles.
       if (attempt.isRunning && !this.#options.isShared)
@@ -309,18 +302,7 @@ export class AttemptHost {
     if (followsLog || attempt.isStopped || !this.#memory.write(outcome))
       this.#send({ type: 'outcomes', outcome })
     else if (!wasFilling && this.#memory.isFilling) this.#send({ type: 'outcomes' })
-    else if (this.#continuesRow(attempt, outcome)) this.#send({ type: 'outcomes' })
     else if (this.#options.isShared && !this.#mayWait(attempt, outcome)) this.#wakeNodeSoon()
-  }
-
-  /**
-   * Whether the next attempt follows without a turn of the event loop, which costs more than a brief task.
-   * The node then hears of this end at once, and gives the next task.
-   */
-  #continuesRow({ replay }: RunningAttempt, outcome: ThreadOutcome): boolean {
-    const continues = outcome.id === this.#followedId && replay === undefined && isBrief(outcome)
-    this.#inRow = continues ? (this.#inRow + 1) % MAX_IN_ROW : 0
-    return this.#inRow > 0
   }
 
   /** See `LazyResults`. A failure plans the next attempt, and a flow may have children that its end must cancel. */
