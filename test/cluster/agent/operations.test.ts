@@ -72,6 +72,38 @@ test('restart - excludes a second one, ends with its signal, and fails if the ag
   expect(both.filter(({ pid }) => isRunning(pid))).toEqual([])
 })
 
+test('restart - replaces the leading copy last, also if the lead moves meanwhile', async () => {
+  const {
+    agent: start,
+    untilUp,
+    copies,
+    path,
+  } = await open({
+    'app.cjs': `import('@conclave/core').then(({ sendToAgent }) => require('http').createServer(({ url }, response) => {
+      if (url !== '/') sendToAgent({ type: 'leading', election: '/e', isLeading: url === '/lead' })
+      response.end()
+    }).listen(process.env.PORT, '127.0.0.1'))`,
+  })
+  const started: number[] = []
+  const leadAt = async (leader: number): Promise<void> => {
+    for (const { place, port } of old) await ask(port, place === leader ? 'lead' : 'follow')
+    await eventually(async () =>
+      expect((await copies()).filter(({ leads }) => leads)).toMatchObject([{ place: leader, leads: ['/e'] }]),
+    )
+  }
+  const agent = await start(['node', path('app.cjs')], {
+    nodes: 3,
+    async health({ place, port }) {
+      if (started.push(place) === 4) await leadAt(2)
+      return { check: async () => (await ask(port)) === '' }
+    },
+  })
+  const old = await untilUp(3)
+  await leadAt(0)
+  await agent.restart({ trialMs: 0 })
+  expect(started.slice(3)).toEqual([1, 0, 2])
+})
+
 test('restart - stops at a node that fails its check', async () => {
   const { conclave, cluster, untilUp, write } = await open()
   conclave([

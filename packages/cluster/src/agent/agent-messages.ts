@@ -21,6 +21,8 @@ export type AgentMessage =
   | { readonly type: 'health'; readonly problem: string | undefined }
   /** The copy is listed as an instance of a service. */
   | { readonly type: 'registered' }
+  /** The sender has gained or lost the lead in the user's election at this path. */
+  | { readonly type: 'leading'; readonly election: string; readonly isLeading: boolean }
   /** The program expects its event loop to be blocked for up to this time. */
   | { readonly type: 'mayBlock'; readonly forMs: number }
   /** The node's event loop is running. Sent every `ALIVE_MS`. */

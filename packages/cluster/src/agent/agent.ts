@@ -211,7 +211,7 @@ export class Agent {
   }
 
   /**
-   * Replaces one copy at a time, the leader of the cluster last. Each new copy must be up and stay healthy for `trialMs`.
+   * Replaces one copy at a time, leaders last. Each new copy must be up and stay healthy for `trialMs`.
    * Otherwise the call rejects with the code `RESTART_FAILED`, and the remaining copies keep running.
    */
   restart(options: AgentRestartOptions = {}): Promise<void> {

@@ -69,6 +69,8 @@ export class Copy {
   readonly #freeze: FreezeWatch
   readonly #spawned = deferred()
   readonly #ending = new AbortController()
+  /** The paths of the elections that each thread leads. */
+  readonly #elections = new Map<object, Set<string>>()
   #process: NodeProcess | undefined
   #monitor: HealthMonitor | undefined
   /** The thread whose node speaks for the copy. */
@@ -100,6 +102,11 @@ export class Copy {
 
   get isHealthy(): boolean {
     return this.state === 'up' && !this.isStopping && this.problem === undefined
+  }
+
+  /** The paths of the user's elections that the copy leads. */
+  get leads(): readonly string[] {
+    return [...new Set([...this.#elections.values()].flatMap(paths => [...paths]))]
   }
 
   /** Resolves when all processes have ended. Never rejects. */
@@ -272,6 +279,13 @@ export class Copy {
         return this.sessions.onReleased(thread, message.sessionId)
       case 'registered':
         return this.#reach(Stage.announced)
+      case 'leading': {
+        const paths = this.#elections.get(thread) ?? new Set<string>()
+        if (message.isLeading) paths.add(message.election)
+        else paths.delete(message.election)
+        this.#elections.set(thread, paths)
+        return this.#context.onChange(this)
+      }
       case 'joining':
         if (!speaksForCopy) return
         this.#joiner = thread
@@ -297,6 +311,7 @@ export class Copy {
     this.sessions.onThreadEnded(thread)
     this.#freeze.onEnded(thread)
     if (thread === this.#joiner) this.#joiner = undefined
+    if (this.#elections.delete(thread)) this.#context.onChange(this)
   }
 }
 

@@ -12,6 +12,8 @@ import { commonStage, sharedStage, Stage } from './readiness.ts'
 const MAX_HAND_OVER_MS = 1_000
 /** The agent's znode contains the problem of each copy. */
 const MAX_PROBLEM_CHARS = 500
+/** A copy may lead an election for each of many shards. */
+const MAX_LISTED_ELECTIONS = 8
 
 export interface ReplicasOptions extends Omit<CopyContext, 'onChange' | 'onStuck'> {
   readonly endSessions: (sessions: CopySessions) => Promise<boolean>
@@ -131,7 +133,7 @@ export class Replicas {
   /** For the agent's znode. */
   describe(): readonly CopyInfo[] {
     return [...new Set([...this.#sorted.map(({ copy }) => copy), ...this.#running])].map(copy => {
-      const { place, pid, port, startedAtMs, state, isStopping, member } = copy
+      const { place, pid, port, startedAtMs, state, isStopping, member, leads } = copy
       const restarts = this.#places.get(place)?.restarts ?? 0
       const known = {
         name: this.nameOf(copy),
@@ -148,6 +150,7 @@ export class Replicas {
         pid,
         port,
         startedAtMs,
+        leads: leads.length === 0 ? undefined : leads.slice(0, MAX_LISTED_ELECTIONS),
       }
     })
   }

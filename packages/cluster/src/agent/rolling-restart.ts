@@ -29,12 +29,15 @@ export class RollingRestart {
 
   /** Rejects with `RESTART_FAILED`, or with the signal's reason. */
   async run(): Promise<void> {
-    // Broken places come first, so that a second try with a bad version costs no further copy. The leader changes only once.
-    const rank = (copy: Copy): number => (!copy.isHealthy ? 0 : copy.member?.role === 'leader' ? 2 : 1)
-    const order = [...this.#places.wanted].sort((a, b) => rank(a) - rank(b))
-    for (const { place } of order) {
-      const old = this.#copyAt(place)
-      if (old === undefined) continue
+    const remaining = new Set(this.#places.wanted.map(({ place }) => place))
+    for (;;) {
+      // Leadership can move during the restart, so each step chooses again.
+      const [old] = this.#places.wanted
+        .filter(({ place }) => remaining.has(place))
+        .sort((a, b) => rankOf(a) - rankOf(b))
+      if (old === undefined) break
+      const { place } = old
+      remaining.delete(place)
       const listens = old.isHealthy && (await this.#options.isListening(old.port!))
       const overlaps = old.isHealthy && this.#options.canOverlap(listens)
       this.#assertProgress()
@@ -103,4 +106,14 @@ export class RollingRestart {
   #copyAt(place: number): Copy | undefined {
     return this.#places.wanted.find(copy => copy.place === place)
   }
+}
+
+/**
+ * Broken copies come first, so that a second try with a bad version costs no further copy. Leaders come last, so that they hand
+ * over only once. A handover in the user's election delays requests, so it outranks the lead of the cluster.
+ */
+function rankOf({ isHealthy, leads, member }: Copy): number {
+  if (!isHealthy) return 0
+  if (leads.length > 0) return 3
+  return member?.role === 'leader' ? 2 : 1
 }

@@ -22,6 +22,8 @@ export interface CopyInfo {
   readonly startedAtMs?: number | undefined
   /** Why it is not healthy, or why it has ended. */
   readonly problem?: string | undefined
+  /** The paths of up to eight of your elections that it leads. Absent if it leads none. */
+  readonly leads?: readonly string[] | undefined
 }
 
 /** The content of an agent's znode, as JSON. */
@@ -92,8 +94,10 @@ export function decodeAgentRecord(data: Uint8Array | null): StoredAgent | undefi
 function isCopy(value: unknown): value is CopyInfo {
   if (!isRecord(value)) return false
   const { name, place, state, isNode, restarts, pid = 0, port = 0, startedAtMs = 0, problem = '' } = value
+  const { leads = [] } = value
   return (
-    [name, problem].every(isText) &&
+    Array.isArray(leads) &&
+    [name, problem, ...leads].every(isText) &&
     [place, restarts, pid, port].every(isCount) &&
     typeof startedAtMs === 'number' &&
     typeof isNode === 'boolean' &&

@@ -90,12 +90,14 @@ async function chooseAgents(
     throw restartFailed(
       `the agent on ${unable.host} is older than 0.5.0, and cannot restart its nodes: update it, or name another host`,
     )
-  // A second try with a bad version must not cost a copy on another host.
-  const rank = ({ copies }: ListedAgent): number =>
-    Number(
-      copies.every(({ state, problem }) => state === 'drained' || (state === 'up' && problem === undefined)),
-    )
-  return agents.sort((a, b) => rank(a) - rank(b) || (a.agentId < b.agentId ? -1 : 1))
+  return agents.sort((a, b) => rankOf(a) - rankOf(b) || (a.agentId < b.agentId ? -1 : 1))
+}
+
+/** Broken hosts come first, so that a second try with a bad version costs no copy on another host. A leader's host comes last. */
+function rankOf({ copies }: ListedAgent): number {
+  if (copies.some(({ state, problem }) => state !== 'drained' && (state !== 'up' || problem !== undefined)))
+    return 0
+  return copies.some(({ leads }) => leads !== undefined) ? 2 : 1
 }
 
 /** Resolves with the problem, if there is one. */
