@@ -8,7 +8,7 @@ export interface Entry {
   /** When the leader's own worker became the only worker that can run the tasks. */
   unableSinceMs: number | undefined
   /** The workers whose tasks an earlier leader has recorded. */
-  readonly begunBy: ReadonlySet<string>
+  readonly begunBy: Set<string>
   /** Why no node can run the tasks, as the operator was last told. */
   stalled: string | undefined
   /**

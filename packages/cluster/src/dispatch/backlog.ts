@@ -1,6 +1,7 @@
 import type { AttemptResult } from '../base/tasks/outcome.ts'
 import type { Loss } from '../base/tasks/retry-rules.ts'
 import type { TaskError } from '../base/tasks/task-error.ts'
+import type { Tenure } from '../base/tasks/tenure.ts'
 
 /** `paused`: no further tasks start. `cancelled` is final. */
 export type BacklogState = 'open' | 'paused' | 'cancelled'
@@ -145,8 +146,9 @@ export interface Backlog extends Supply {
   readonly isReserved?: boolean
   /** Releases the reserved tasks. Call this once no absent worker can have them. */
   endReservation?(): void
-  /** Whether giving this attempt up while it runs would break an order or a limit, or fail its task. */
-  isExclusive(item: Item): boolean
+  tenureOf(item: Item): Tenure
+  /** Whether an idle slot could start this task before its deadline. */
+  canRestartInTime?(index: number): boolean
   /**
    * Whether the task must not begin twice. Such a task gets only an idle slot, and only after its assignment
    * is durable.
@@ -154,10 +156,8 @@ export interface Backlog extends Supply {
   isAtMostOnce(index: number): boolean
   /** Whether a ready task is `isAtMostOnce`. */
   readonly hasAtMostOnce: boolean
-  /** Whether some tasks must not begin after a certain time. Workers do not know that time, so they must not fetch them ahead. */
+  /** Whether some tasks must not begin after a certain time. Workers do not prefetch them, because another slot may be free in time. */
   readonly hasDeadlines?: boolean
-  /** Whether the task stays with its worker when a lease ends, because an abort would fail it. */
-  outlastsLease(index: number): boolean
   /** When these attempts began, as far as that is known. A later leader passes each to `restoreStart`. */
   startsOf?(items: readonly Item[]): [index: number, atMs: number][]
   restoreStart?(index: number, atMs: number): void

@@ -1,11 +1,12 @@
 import type { AwaitedTask, WaitItem, Interleaving } from '../base/link/messages.ts'
 import type { ModuleClaims } from '../base/members/module-claims.ts'
-import type { WorkerPayload } from '../base/members/worker-payload.ts'
+import type { RegisteredWorker } from '../base/members/presence.ts'
 import type { Begun } from '../base/znodes/segment.ts'
 import type { AttemptResult } from '../base/tasks/outcome.ts'
 import type { Backlog, BacklogSpec, Confirmed, Item } from './backlog.ts'
 import type { BacklogWriter } from './group-commit.ts'
-import type { Deadlock } from './waits.ts'
+import type { Deadlock } from './waits/waits.ts'
+import type { Lapse } from './ownership/worker-node.ts'
 
 /** How a worker describes itself when it links. */
 export interface LinkedWorker {
@@ -27,8 +28,8 @@ export interface LinkedWorker {
   readonly hasHandlers?: boolean | undefined
   readonly helpsWith?: readonly string[] | undefined
   readonly isPaused?: boolean | undefined
-  /** A leader may have given the worker's tasks to others. */
-  readonly wasGivenUp?: boolean | undefined
+  /** The record of the leases says that a leader has given the node up. */
+  readonly hasLapsed?: boolean | undefined
   /** The worker belongs to the leader's own node. */
   readonly isSelf: boolean
   /** The leader prefers to only lead. Its node gets only tasks that no other worker has been able to run for a while. */
@@ -36,14 +37,6 @@ export interface LinkedWorker {
   /** All pools of a node. They link in the same step, so that none of the tasks that they hold is assigned again. */
   readonly pools?: readonly LinkedWorker[] | undefined
   readonly held: readonly { readonly backlogId: string; readonly items: readonly Item[] }[]
-}
-
-/** A node's lease has ended. */
-export interface Lapse {
-  /** The queues whose longer leases still run. */
-  readonly except: readonly string[]
-  /** The node has a grace from a stopping hub, so it keeps its recorded tasks until it is gone. */
-  readonly hasGrace: boolean
 }
 
 export type DispatchEvent<Write> =
@@ -70,12 +63,15 @@ export type DispatchEvent<Write> =
   | { readonly type: 'backlogRemoved'; readonly backlogId: string }
   /** The claims that an earlier leader has stored. This event comes after the stored jobs, and before the first worker. */
   | { readonly type: 'claimsLoaded'; readonly claims: ModuleClaims }
-  /** The leader assigns nothing until `registryRead`. Workers that it has not found yet may have tasks. */
-  | { readonly type: 'registryAwaited' }
-  /** `isRecorded`: the records name all queued tasks that workers have. */
-  | { readonly type: 'registryRead'; readonly isRecorded: boolean }
-  /** The worker is in the registry, and the leader connects to it. With `payload`, it may have unrecorded tasks. */
-  | { readonly type: 'workerFound'; readonly workerId: string; readonly payload?: WorkerPayload | undefined }
+  /** The leader assigns nothing until `registryRead`. See `WorkerTable.isRecorded`. */
+  | { readonly type: 'registryAwaited'; readonly isRecorded?: boolean }
+  | { readonly type: 'registryRead' }
+  /** The node is in the registry, and the leader connects to it. */
+  | {
+      readonly type: 'workerFound'
+      readonly workerId: string
+      readonly registered?: RegisteredWorker | undefined
+    }
   /** An attempt to connect to the worker has failed. */
   | { readonly type: 'connectFailed'; readonly workerId: string }
   | ({ readonly type: 'workerLinked' } & LinkedWorker)
@@ -89,13 +85,15 @@ export type DispatchEvent<Write> =
     }
   /** These nodes get no more tasks. The set replaces the previous set. */
   | { readonly type: 'workersDrained'; readonly workerIds: ReadonlySet<string> }
+  /** The node has stopped or resumed the renewals of its lease. */
+  | { readonly type: 'workerSilent'; readonly workerId: string; readonly isSilent: boolean }
   /** The link to a node broke. The worker may come back with all of its tasks. */
   | { readonly type: 'workerUnlinked'; readonly workerId: string }
   /** The node stays unreachable, but may still run its tasks. `isSuspected`: it is probably dead. */
   | { readonly type: 'workerAbsent'; readonly workerId: string; readonly isSuspected: boolean }
   /** The node has no link, and has aborted the exclusive attempts of this lapse. */
   | { readonly type: 'workerLapsed'; readonly workerId: string; readonly lapse: Lapse }
-  /** The leader's hub stops, so no further task is assigned. */
+  /** The leader's hub stops, so no further task is assigned, and prefetched tasks return. */
   | { readonly type: 'stopping' }
   /** The worker will not come back. The pools of a node go with it. */
   | { readonly type: 'workerGone'; readonly workerId: string }

@@ -4,22 +4,22 @@ import type { ModuleClaims } from '../base/members/module-claims.ts'
 import type { Begun } from '../base/znodes/segment.ts'
 import { isInterrupted } from '../base/tasks/outcome.ts'
 import { postponementOf } from '../base/tasks/retry-later.ts'
-import { Absences, type AbsencePorts } from './absences.ts'
-import { Adoptions, hold, isQueued } from './adoptions.ts'
+import { Ownership, type OwnershipPorts } from './ownership/ownership.ts'
+import { Adoptions, hold, isQueued } from './ownership/adoptions.ts'
 import { Agenda, type Entry } from './agenda.ts'
-import { SELF_AFTER_MS, stallOf } from './assignment.ts'
-import type { Backlog, Item, Reporter } from './backlog.ts'
-import type { DispatchEffect, DispatchEvent, LinkedWorker } from './dispatch-events.ts'
-import { ownWorkerFor } from './foresight.ts'
+import { SELF_AFTER_MS, stallOf } from './assignment/suitability.ts'
+import type { Backlog, Reporter } from './backlog.ts'
+import type { DispatchEffect, DispatchEvent } from './dispatch-events.ts'
+import { ownWorkerFor } from './assignment/foresight.ts'
 import { GroupCommit } from './group-commit.ts'
-import { guessStarts } from './held-tasks.ts'
-import { Holdings } from './holdings.ts'
-import { Recalls, recallStrictly } from './recalls.ts'
+import { guessStarts } from './ownership/held-tasks.ts'
+import { Holdings } from './ownership/holdings.ts'
+import { Recalls, recallStrictly } from './assignment/recalls.ts'
 import { asksForName, followRename } from './renames.ts'
 import { WorkerTable } from './worker-table.ts'
-import { assignTasks } from './round.ts'
-import { WaitKeeper } from './wait-keeper.ts'
-import type { NeedsOfTask } from './waits.ts'
+import { assignTasks } from './assignment/round.ts'
+import { WaitKeeper } from './waits/wait-keeper.ts'
+import type { NeedsOfTask } from './waits/waits.ts'
 import type { WorkerLoad } from './worker-load.ts'
 import { WorkerNotices } from './worker-notices.ts'
 
@@ -33,7 +33,7 @@ const MAX_EAGER_WORKERS = 64
  */
 const ROUND_PAUSE_MS_PER_WORKER = 0.01
 
-export interface DispatchPorts extends Partial<Pick<AbsencePorts, 'reserveFor' | 'isStandIn'>> {
+export interface DispatchPorts extends Partial<Pick<OwnershipPorts, 'reserveFor' | 'isStandIn'>> {
   readonly needsOfTask?: NeedsOfTask
   readonly storeClaims?: (read: () => ModuleClaims, isForNewJob: boolean) => void
 }
@@ -61,7 +61,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
   readonly #notices = new WorkerNotices(this.#agenda, this.#table, effect => this.#effects.push(effect))
   readonly #adoptions: Adoptions
   readonly #waits: WaitKeeper
-  readonly #absences: Absences
+  readonly #ownership: Ownership
   readonly #storeClaims: DispatchPorts['storeClaims']
   #foreseen: { readonly entry: Entry; readonly worker: WorkerLoad } | undefined
   #checkedAtMs = -Infinity
@@ -81,13 +81,13 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     storeClaims,
   }: DispatchPorts = {}) {
     this.#storeClaims = storeClaims
-    this.#absences = new Absences(this.#agenda, this.#table, {
+    this.#ownership = new Ownership(this.#agenda, this.#table, {
       reserveFor,
       isStandIn,
       onSpared: (worker, backlog) => this.#notices.shortenBegun(worker, backlog),
     })
-    this.#adoptions = new Adoptions(this.#agenda, this.#table, this.#absences, this.#notices)
-    this.holdings = new Holdings(this.#agenda, this.#table, this.#absences)
+    this.#adoptions = new Adoptions(this.#agenda, this.#table, this.#ownership, this.#notices)
+    this.holdings = new Holdings(this.#agenda, this.#table, this.#ownership)
     this.#waits = new WaitKeeper(this.#agenda, this.#table, needsOfTask)
   }
 
@@ -118,7 +118,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       !this.#isRoundOwed &&
       this.#agenda.ready.length === 0 &&
       !this.#waits.isNeeded &&
-      !this.#absences.needsCheck
+      !this.#ownership.needsCheck
     return this.#effects
   }
 
@@ -128,7 +128,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     if (size > MAX_EAGER_WORKERS) this.#nextRoundAtMs = nowMs + size * ROUND_PAUSE_MS_PER_WORKER
     const usable = this.#table.usable(nowMs)
     const canAssign = !this.#table.isIncomplete(nowMs) && !this.#commits.isCongested && !this.#isStopping
-    if (canAssign) this.#absences.reserve(nowMs)
+    if (canAssign) this.#ownership.reserve(nowMs)
     if (canAssign && this.#agenda.ready.length > 0) {
       this.#effects = this.#effects.concat(assignTasks(this.#agenda, usable, nowMs))
       this.#agenda.update(nowMs)
@@ -188,8 +188,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
           this.#notices.confirm(backlogId, { results, failures: [] })
         return
       case 'backlogsRestricted':
-        for (const backlogId of event.backlogIds) this.#notices.tellLimit(backlogId, workers.values())
-        return void this.#effects.push(...recallStrictly(workers.values(), event.backlogIds))
+        return this.#restrict(event.backlogIds)
       case 'backlogRenamed': {
         const entry = this.#agenda.peek(event.backlogId)
         if (entry === undefined || entry.backlog.spec.task === event.task) return
@@ -203,24 +202,26 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
         return
       case 'registryAwaited':
         this.#table.isFinding = true
+        this.#table.isRecorded = event.isRecorded === true
         return
       case 'registryRead': {
         const hasJobs = this.#agenda.all().some(({ backlog }) => backlog.spec.queue === undefined)
-        this.#table.foundAll(this.#nowMs, event.isRecorded && !hasJobs)
-        return this.#absences.onAllFound()
+        this.#table.foundAll(this.#nowMs, this.#table.isRecorded && !hasJobs)
+        return this.#ownership.onAllFound()
       }
       case 'stopping':
-        this.#isStopping = true
-        return
+        return this.#stop()
       case 'workerFound':
-        this.#absences.onFound(event.workerId, event.payload)
+        this.#ownership.onFound(event.workerId, event.registered, this.#nowMs)
         return this.#table.found(event.workerId, this.#nowMs)
       case 'connectFailed':
         return this.#table.stopAwaiting(event.workerId)
       case 'workerLinked':
-        return this.#nodeLinked(event)
+        if (this.#adoptions.onLinked(event, this.#nowMs))
+          this.#effects.push({ type: 'confirmReleases', workerId: event.workerId })
+        return this.#forgetStalls()
       case 'releasesConfirmed':
-        return this.#absences.onKnown(event.workerId)
+        return this.#ownership.onKnown(event.workerId)
       case 'workerLeaving':
         workers.get(event.workerId)?.dismiss()
         return void this.#effects.push({ type: 'dismiss', workerId: event.workerId })
@@ -232,15 +233,16 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       case 'workersDrained':
         this.#table.drained = event.workerIds
         return
+      case 'workerSilent':
+        return this.#ownership.onSilence(event.workerId, event.isSilent)
       case 'workerUnlinked':
-        for (const worker of this.#table.neighboursOf(event.workerId)) worker.linked = false
-        return
+        return this.#ownership.onUnlinked(event.workerId)
       case 'workerAbsent':
-        return this.#absences.onAbsent(event.workerId, event.isSuspected, this.#nowMs)
+        return this.#ownership.onAbsent(event.workerId, event.isSuspected, this.#nowMs)
       case 'workerLapsed':
-        return this.#absences.onLapsed(event.workerId, event.lapse, this.#nowMs)
+        return this.#ownership.onLapsed(event.workerId, event.lapse, this.#nowMs)
       case 'workerGone':
-        return this.#absences.onGone(event.workerId)
+        return this.#ownership.onGone(event.workerId)
       case 'results':
         return this.#results(event)
       case 'recalled': {
@@ -268,7 +270,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
   #add(backlog: Backlog, lists: readonly Begun[]): void {
     const begunBy = new Set(lists.map(({ workerId }) => workerId))
     this.#agenda.add({ backlog, unableSinceMs: this.#table.aloneSinceMs, begunBy, stalled: undefined })
-    this.#absences.onBacklog(backlog)
+    this.#ownership.onBacklog(backlog)
     for (const begun of lists) this.#adoptions.awaitWorker(backlog, begun, this.#nowMs)
   }
 
@@ -289,8 +291,8 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
   #check(): void {
     if (this.#nowMs < this.#checkedAtMs + WAKE_MS) return
     this.#checkedAtMs = this.#nowMs
-    this.#absences.check(this.#nowMs)
-    const workers = [...this.#table.workers.values()].filter(({ isAbsent }) => !isAbsent)
+    this.#ownership.check(this.#nowMs)
+    const workers = [...this.#table.workers.values()].filter(({ node }) => !node.isAbsent)
     if (this.#table.isBeginning(this.#nowMs) || workers.length === 0) return
     for (const entry of this.#agenda.ready) {
       followRename(entry, workers)
@@ -311,22 +313,18 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       if (workers.some(worker => worker.canRun(entry.backlog.spec))) entry.stalled = undefined
   }
 
-  /**
-   * Adds a node and its pools. An absentee may bring attempts that an earlier leader has ended, so their
-   * queues stay reserved until those attempts abort.
-   */
-  #nodeLinked(node: LinkedWorker): void {
-    const { workerId, pools } = node
-    const usesLimits = [node, ...(pools ?? [])]
-      .map(each => this.#adoptions.onLinked(each, this.#nowMs))
-      .includes(true)
-    if (pools !== undefined)
-      for (const other of this.#table.neighboursOf(workerId))
-        if (!other.linked) this.#absences.onGone(other.workerId)
-    if (usesLimits && this.holdings.isAbsentee(workerId))
-      this.#effects.push({ type: 'confirmReleases', workerId })
-    else this.#absences.onKnown(workerId)
-    this.#forgetStalls()
+  #restrict(backlogIds: readonly string[]): void {
+    const { workers } = this.#table
+    for (const backlogId of backlogIds) this.#notices.tellLimit(backlogId, workers.values())
+    this.#effects.push(...recallStrictly(workers.values(), backlogIds))
+  }
+
+  #stop(): void {
+    const lists = this.holdings.guardedTasks()
+    this.#isStopping = true
+    // Keep the records of these workers current, because a closing worker may still return tasks.
+    for (const { backlogId, begun } of lists) this.#agenda.peek(backlogId)?.begunBy.add(begun.workerId)
+    this.#restrict([...new Set(lists.map(({ backlogId }) => backlogId))])
   }
 
   #results({ workerId, backlogId, results }: DispatchEvent<Write> & { readonly type: 'results' }): void {
@@ -351,7 +349,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       if (end === 'failed' && postponementOf(result) === undefined)
         health.failed(workerId, backlogId, index, this.#nowMs)
       else if (end === 'succeeded') health.succeeded(workerId, backlogId)
-      const isLate = !isOwn && end !== 'returned' && this.#ignoresLate(backlog, [index, attempt])
+      const isLate = !isOwn && end !== 'returned' && this.#adoptions.ignoresLate(backlog, [index, attempt])
       const fate = isLate ? 'release' : backlog.settle(result, from, this.#nowMs)
       if (fate === 'release' && (end !== 'returned' || isInterrupted(result)))
         awaitsCommit = isQueued(backlog)
@@ -367,14 +365,6 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       if (hasReturned && !worker.hasTasksOf(backlogId)) this.#agenda.returnTurn(backlog.spec)
     }
     this.#notices.release(workerId, backlogId, unneeded, { awaitsCommit })
-  }
-
-  /**
-   * Whether to ignore a late result. It must not free a key or a limit while another worker may run the task.
-   */
-  #ignoresLate(backlog: Backlog, item: Item): boolean {
-    if (isQueued(backlog)) return backlog.isExclusive(item)
-    return this.#adoptions.mayBeElsewhere(backlog, item, true)
   }
 
   #record(): void {

@@ -11,19 +11,19 @@ import {
 import type { RegisteredWorker } from '../base/members/presence.ts'
 import type { Begun } from '../base/znodes/segment.ts'
 import type { TermTokens } from '../base/znodes/term-tokens.ts'
-import type { Assignment, DispatchEffect, DispatchEvent, Lapse, LinkedWorker } from './dispatch-events.ts'
-import { AbsenceView, type AbsenceSources } from './absence-view.ts'
-import { sendAssignment, type AssignPorts } from './assign-messages.ts'
-import type { Holder } from './backlog.ts'
+import type { Assignment, DispatchEffect, DispatchEvent, LinkedWorker } from './dispatch-events.ts'
+import { AbsenceView, type AbsenceSources } from './ownership/absence-view.ts'
+import { sendAssignment, type AssignPorts } from './links/assign-messages.ts'
 import { DispatchMachine, type DispatchPorts, type DispatchState } from './dispatch-machine.ts'
-import { InheritedWorkers } from './inherited-workers.ts'
-import { linkedNodeOf, linkedPoolOf, type Standing } from './introductions.ts'
-import { JournalMail } from './journal-mail.ts'
-import type { Leases } from './leases.ts'
-import { OpenAborts, type AbortedAttempt, type AbortProof } from './open-aborts.ts'
-import { OpenRecalls } from './open-recalls.ts'
-import { WorkerLinks, type WorkerLinksOptions, type WorkMessage } from './worker-links.ts'
-import { WorkerOutbox } from './worker-outbox.ts'
+import type { AbortedAttempt, Holdings, StopRecord } from './ownership/holdings.ts'
+import type { Lapse } from './ownership/worker-node.ts'
+import { linkedNodeOf, linkedPoolOf, type Standing } from './links/introductions.ts'
+import { JournalMail } from './links/journal-mail.ts'
+import type { Leases } from './leases/leases.ts'
+import { OpenAborts, type AbortProof } from './ownership/open-aborts.ts'
+import { OpenRecalls } from './links/open-recalls.ts'
+import { WorkerLinks, type WorkerLinksOptions, type WorkMessage } from './links/worker-links.ts'
+import { WorkerOutbox } from './links/worker-outbox.ts'
 
 /** How long a query waits for a worker to report its starts. A frozen worker delays only the first query. */
 const REPORT_MS = 1_000
@@ -78,9 +78,7 @@ export class Dispatcher<Write> {
   )
 
   readonly #aborts: OpenAborts
-  readonly #inherited = new InheritedWorkers()
   readonly #assignPorts: AssignPorts
-  #isRecorded = false
 
   constructor(options: DispatcherOptions<Write>) {
     this.#options = options
@@ -118,8 +116,7 @@ export class Dispatcher<Write> {
       send: (workerId, message, lines) => this.#links.send(workerId, message, lines),
     }
     this.#aborts = new OpenAborts({
-      inherited: this.#inherited,
-      mayOutlastLease: (nodeId, queue) => this.#machine.holdings.hasRecordOfOneAttempt(nodeId, queue),
+      holdings: this.holdings,
       isGone: nodeId => this.#links.isGone(nodeId),
       linkOf: nodeId => this.#linkIds.get(nodeId),
       ask: (nodeId, holder) => this.#tellAbort(nodeId, holder),
@@ -132,27 +129,24 @@ export class Dispatcher<Write> {
 
   /** The queues are loaded. `isRecorded`: the earlier leader has recorded all queued tasks that workers have. */
   start(isRecorded: boolean): void {
-    this.#isRecorded = isRecorded
     this.#options.leases.start()
-    this.step({ type: 'registryAwaited' })
+    this.step({ type: 'registryAwaited', isRecorded })
   }
 
   /** Add workers only after `start`, because a worker drops the tasks of unknown backlogs. */
   addWorker(workerId: string, endpoint: Endpoint, registered?: RegisteredWorker): void {
     const { leases } = this.#options
-    const isInherited = this.#inherited.add(workerId, registered)
     if (registered?.presence.holdsLease !== true) leases.step({ type: 'left', nodeId: workerId })
-    else if (isInherited) leases.step({ type: 'found', nodeId: workerId })
-    const mayHaveTasks = isInherited && !this.#isRecorded && registered?.presence.isLeader !== true
-    this.step({ type: 'workerFound', workerId, payload: mayHaveTasks ? registered : undefined })
+    else if (this.holdings.isFinding) leases.step({ type: 'found', nodeId: workerId })
+    this.step({ type: 'workerFound', workerId, registered })
     this.#links.add(workerId, endpoint, registered?.presence)
   }
 
   /** Call this after `addWorker` for each worker in the registry. No task is assigned before this call. */
   foundAllWorkers(): void {
-    this.#inherited.foundAll()
     this.#options.leases.step({ type: 'allFound' })
-    this.step({ type: 'registryRead', isRecorded: this.#isRecorded })
+    this.step({ type: 'registryRead' })
+    this.#aborts.onChange()
   }
 
   removeWorker(workerId: string): void {
@@ -167,32 +161,24 @@ export class Dispatcher<Write> {
     })
     this.#links.cut(nodeId)
     this.step({ type: 'workerLapsed', workerId: nodeId, lapse })
-    this.#aborts.onChange(nodeId, lapse)
+    this.#aborts.onChange()
     this.absences.onChange()
   }
 
-  onSilence(): void {
+  onSilence(workerId: string): void {
+    this.step({ type: 'workerSilent', workerId, isSilent: this.#options.leases.holders.isSilent(workerId) })
     this.absences.onChange()
   }
 
-  /**
-   * Stops assigning, and records the `guardedTasks` of each worker. `nodeIds` are the linked nodes that have
-   * such tasks, and no unrecorded ones. `isComplete` says whether the records cover all workers.
-   */
-  async recordWorkers(): Promise<{ readonly nodeIds: string[]; readonly isComplete: boolean }> {
+  /** Stops assigning, and records the tasks of each worker. */
+  async recordWorkers(): Promise<StopRecord> {
     this.step({ type: 'stopping' })
-    this.step({
-      type: 'backlogsRestricted',
-      backlogIds: [...new Set(this.#machine.holdings.guardedTasks().map(each => each.backlogId))],
-    })
     await this.#recalls.confirmed(REPORT_MS)
-    const lists = this.#machine.holdings.guardedTasks()
-    const isComplete = this.#machine.holdings.areKnown && this.#aborts.isEmpty
-    const recorded = lists.flatMap(({ begun: { workerId } }) =>
-      this.#linkIds.has(workerId) && !this.#mayHaveEndedTasks(workerId) ? nodeIdOf(workerId) : [],
+    const record = this.holdings.stopRecord(!this.#aborts.isEmpty, workerId => this.#recalls.isOpen(workerId))
+    await Promise.all(
+      record.lists.map(({ backlogId, begun }) => this.#options.store.keepBegun(backlogId, begun)),
     )
-    await Promise.all(lists.map(({ backlogId, begun }) => this.#options.store.keepBegun(backlogId, begun)))
-    return { nodeIds: [...new Set(recorded)], isComplete }
+    return record
   }
 
   /** Sends entries of its journal to a running attempt. */
@@ -223,18 +209,8 @@ export class Dispatcher<Write> {
     return this.#links.isLinked(workerId)
   }
 
-  /** Whether the node has no task besides those that `inspect` counts. */
-  knowsTasksOf(nodeId: string): boolean {
-    if (!this.#inherited.isMissing(nodeId)) return !this.#inherited.isFinding
-    return this.#options.leases.holders.wasGivenUp(nodeId) && !this.#machine.holdings.isAbsentee(nodeId)
-  }
-
-  get holdings(): DispatchMachine<Write>['holdings'] {
+  get holdings(): Holdings {
     return this.#machine.holdings
-  }
-
-  get isFindingWorkers(): boolean {
-    return this.#inherited.isFinding
   }
 
   /** See `OpenAborts`. */
@@ -245,10 +221,6 @@ export class Dispatcher<Write> {
   /** See `DispatchMachine.foresee`. */
   foresee(backlogId: string, indexes: readonly number[]): Begun | undefined {
     return this.#machine.foresee(backlogId, indexes, this.#options.platform.clock.nowMs())
-  }
-
-  holderOf(backlogId: string, index: number): Holder | undefined {
-    return this.#machine.holdings.holderOf(backlogId, index)
   }
 
   inspect(which?: 'all' | 'ready'): DispatchState {
@@ -263,15 +235,6 @@ export class Dispatcher<Write> {
     this.#options.leases.close()
   }
 
-  /**
-   * Whether the worker may still run a task that has ended without it. On a slow link, that news waits behind
-   * large inputs, and an open recall shows such a delay.
-   */
-  #mayHaveEndedTasks(workerId: string): boolean {
-    if (!this.#recalls.isOpen(workerId)) return false
-    return !this.#aborts.isEmpty || this.#machine.holdings.isAbsentee(nodeIdOf(workerId))
-  }
-
   #lose(type: 'workerUnlinked' | 'workerGone', workerId: string): void {
     for (const id of this.#linkIds.keys())
       if (id === workerId || nodeIdOf(id) === workerId) this.#linkIds.delete(id)
@@ -281,10 +244,9 @@ export class Dispatcher<Write> {
   }
 
   #onGone(nodeId: string): void {
-    this.#inherited.remove(nodeId)
-    this.#options.leases.step({ type: 'left', nodeId })
     this.#lose('workerGone', nodeId)
-    this.#aborts.onChange(nodeId)
+    this.#options.leases.step({ type: 'left', nodeId })
+    this.#aborts.onChange()
   }
 
   /**
@@ -308,10 +270,11 @@ export class Dispatcher<Write> {
   #standingOf(nodeId: string): Standing {
     const { leaderId, workWhileLeading, leases } = this.#options
     const isSelf = nodeId === leaderId
-    // A node that has registered during this term counts as given up. If it brings tasks, it had lost its
-    // session.
-    const wasGivenUp = !isSelf && (!this.#inherited.isMissing(nodeId) || leases.holders.wasGivenUp(nodeId))
-    return { isSelf, isReserve: isSelf && workWhileLeading !== true, wasGivenUp }
+    return {
+      isSelf,
+      isReserve: isSelf && workWhileLeading !== true,
+      hasLapsed: leases.holders.wasGivenUp(nodeId),
+    }
   }
 
   #onLinked(nodeId: string, introduction: WorkerIntroduction): void {
@@ -327,10 +290,9 @@ export class Dispatcher<Write> {
       held: present(poolIdOf(nodeId, pool.name), pool.held),
     }))
     const node = linkedNodeOf(nodeId, { ...introduction, held, pools }, this.#standingOf(nodeId))
-    this.#inherited.remove(nodeId)
     this.#options.leases.step({ type: introduction.holdsLease === true ? 'linked' : 'left', nodeId })
     this.#link(node, node.pools!)
-    this.#aborts.onChange(nodeId)
+    this.#aborts.onChange()
   }
 
   #link(worker: LinkedWorker, pools: readonly LinkedWorker[]): void {

@@ -161,7 +161,7 @@ export class ModulePrecedence {
   }
 
   #present(): WorkerLoad[] {
-    return [...this.#workers.values()].filter(worker => !worker.isAbsent)
+    return [...this.#workers.values()].filter(worker => !worker.node.isAbsent)
   }
 }
 

@@ -7,8 +7,9 @@ import type { WaitTarget } from '../base/tasks/task-wait.ts'
 import { AttemptTable, IN_SLOT } from './attempt-table.ts'
 import type { BacklogSpec, Item } from './backlog.ts'
 import type { LinkedWorker } from './dispatch-events.ts'
-import type { TaskHolders } from './task-holders.ts'
-import type { Wait } from './waits.ts'
+import type { TaskHolders } from './ownership/task-holders.ts'
+import type { Wait } from './waits/waits.ts'
+import { WorkerNode } from './ownership/worker-node.ts'
 
 /**
  * How much work a worker holds beyond its running tasks. That is several chunks for each thread, so no thread
@@ -42,16 +43,6 @@ const NEGLIGIBLE_MS = 2
 /** What decides whether a worker can run the tasks of a backlog. */
 export type Demand = WantedTask & Pick<BacklogSpec, 'needs'> & Partial<Pick<BacklogSpec, 'order'>>
 
-/**
- * The load that the workers of one node share. A task that kills their process loses the tasks of all these
- * workers.
- */
-export class NodeLoad {
-  inFlightCount = 0
-  /** The node runs a suspect, and gets no other task until this time. */
-  exclusiveUntilMs = 0
-}
-
 /** The tasks of one backlog on a worker. */
 export interface InFlight {
   readonly spec: BacklogSpec
@@ -65,7 +56,7 @@ export class WorkerLoad {
   readonly workerId: string
   readonly incarnation: string
   readonly nodeId: string
-  readonly node: NodeLoad
+  readonly node: WorkerNode
   slots: number
   /** The application has paused the worker, or is blocked. */
   isPaused: boolean
@@ -75,12 +66,11 @@ export class WorkerLoad {
   readonly isSelf: boolean
   readonly isReserve: boolean
   readonly withheldTasks: readonly string[]
-  linked = true
   linkedAtMs = 0
   /** How many workers the leader has. */
   clusterSize = 1
-  /** The worker has had no link for too long. See `Absences`. */
-  isAbsent = false
+  /** The worker finishes its tasks, and takes no more. */
+  isLeaving = false
   /** Tasks fail only on this worker. It gets a single task, as a probe. */
   isSick = false
   /** The leader has recalled tasks from this worker. Until it ends a task, it gets only what its slots can run at once. */
@@ -103,8 +93,6 @@ export class WorkerLoad {
   reportedAtMs = 0
   /** When it last got a task. */
   assignedAtMs = 0
-  /** Set while the leader knows the worker only from a record of its tasks. */
-  missingSinceMs: number | undefined = undefined
   readonly runsQueues: boolean
   readonly #queues: readonly string[] | undefined
   readonly #helpsWith: readonly string[] | undefined
@@ -122,7 +110,7 @@ export class WorkerLoad {
 
   constructor(
     worker: Omit<LinkedWorker, 'held'>,
-    node: NodeLoad = new NodeLoad(),
+    node: WorkerNode = new WorkerNode(nodeIdOf(worker.workerId), 'linked'),
     isForModules: (demand: Demand) => boolean = () => false,
   ) {
     this.#isForModules = isForModules
@@ -150,11 +138,18 @@ export class WorkerLoad {
   }
 
   /** A worker whose tasks an earlier leader has recorded. Until it links, only its id is known. */
-  static missing({ workerId, incarnation, slots = 1 }: Begun, nowMs: number): WorkerLoad {
-    const worker = new WorkerLoad({ workerId, incarnation, slots, tasks: [], labels: [], isSelf: false })
-    worker.linked = false
-    worker.missingSinceMs = nowMs
-    return worker
+  static recorded({ workerId, incarnation, slots = 1 }: Begun, node?: WorkerNode): WorkerLoad {
+    return new WorkerLoad({ workerId, incarnation, slots, tasks: [], labels: [], isSelf: false }, node)
+  }
+
+  /** Whether the leader can send it messages. */
+  get linked(): boolean {
+    return this.node.hasLink
+  }
+
+  /** Whether its node may get new tasks. */
+  get isResponsive(): boolean {
+    return this.node.state === 'linked'
   }
 
   get tasks(): readonly string[] {
@@ -214,7 +209,7 @@ export class WorkerLoad {
   }
 
   isFreeAt(nowMs: number): boolean {
-    return this.linked && this.openRecalls === 0 && this.node.exclusiveUntilMs <= nowMs
+    return this.isResponsive && this.openRecalls === 0 && this.node.isolatedUntilMs <= nowMs
   }
 
   /** Whether its tasks have probably ended, and wait only for its next lazy report. An overdue report means that it is busy. */
@@ -229,8 +224,8 @@ export class WorkerLoad {
     return this.#inFlightCount === this.slots && nowMs - this.progressAtMs > QUEUE_WINDOW_MS
   }
 
-  /** The worker takes no more tasks. */
   dismiss(): void {
+    this.isLeaving = true
     this.#tasks = []
     this.#names.clear()
   }
@@ -342,7 +337,7 @@ export class WorkerLoad {
 
   canRun(demand: Demand): boolean {
     const { needs, queue } = demand
-    if (!this.linked || this.isPaused || (queue !== undefined && !this.runsQueues)) return false
+    if (!this.isResponsive || this.isPaused || (queue !== undefined && !this.runsQueues)) return false
     return this.serves(queue) && this.knows(demand) && this.hasLabels(needs)
   }
 
@@ -382,7 +377,7 @@ export class WorkerLoad {
     if (attempts.size === 0) this.#inFlight.delete(backlogId)
     if (this.#waits.size > 0) this.setWait(backlogId, index, [], 0)
     if (this.suspects.size > 0) this.suspects.delete(`${index} ${backlogId}`)
-    if (--this.node.inFlightCount === 0) this.node.exclusiveUntilMs = 0
+    if (--this.node.inFlightCount === 0) this.node.isolatedUntilMs = 0
     if (--this.#inFlightCount === 0) this.isCongested = false
     return true
   }

@@ -2,7 +2,7 @@ import type { Agenda } from './agenda.ts'
 import type { Backlog } from './backlog.ts'
 import type { DispatchEffect } from './dispatch-events.ts'
 import type { Confirmation } from './group-commit.ts'
-import { recallStrictly } from './recalls.ts'
+import { recallStrictly } from './assignment/recalls.ts'
 import type { WorkerLoad } from './worker-load.ts'
 import type { WorkerTable } from './worker-table.ts'
 
@@ -75,9 +75,13 @@ export class WorkerNotices {
    * Records the tasks that the worker still has. With the old record, the next leader would count the other
    * tasks as lost.
    */
-  shortenBegun(worker: WorkerLoad, { spec }: Backlog): void {
-    if (worker.isSelf || spec.hasOneAttempt || this.#agenda.peek(spec.id)!.begunBy.has(worker.workerId))
-      this.#emit({ type: 'keepBegun', backlogId: spec.id, begun: worker.begunOf(spec.id) })
+  shortenBegun(worker: WorkerLoad, backlog: Backlog): void {
+    const { id, hasOneAttempt } = backlog.spec
+    const hasRecord = this.#agenda.peek(id)!.begunBy.has(worker.workerId)
+    if (!worker.isSelf && !hasOneAttempt && !hasRecord) return
+    const begun = worker.begunOf(id)
+    const starts = hasRecord ? backlog.startsOf?.(begun.items) : undefined
+    this.#emit({ type: 'keepBegun', backlogId: id, begun: starts?.length ? { ...begun, starts } : begun })
   }
 
   recallIfPaused({ state, placement, spec }: Backlog, workers: Iterable<WorkerLoad>): void {

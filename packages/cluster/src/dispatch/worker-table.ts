@@ -1,8 +1,9 @@
 import { assert } from '@conclave/core'
-import { TaskHolders } from './task-holders.ts'
+import { TaskHolders } from './ownership/task-holders.ts'
 import { WorkerHealth } from './worker-health.ts'
 import { nodeIdOf } from '../base/link/messages.ts'
 import type { WorkerLoad } from './worker-load.ts'
+import { WorkerNode } from './ownership/worker-node.ts'
 import { ModulePrecedence } from './module-precedence.ts'
 
 /** How long workers get to link to a new leader. Some workers may still hold tasks from an earlier leader. */
@@ -14,12 +15,15 @@ export class WorkerTable {
   readonly #byNode = new Map<string, readonly WorkerLoad[]>()
   readonly #holders = new TaskHolders<WorkerLoad>()
   readonly workers: ReadonlyMap<string, WorkerLoad> = this.#workers
+  readonly nodes = new Map<string, WorkerNode>()
   readonly precedence: ModulePrecedence = new ModulePrecedence(this.workers)
   readonly health = new WorkerHealth()
   /** Nodes that get no more tasks. */
   drained: ReadonlySet<string> = new Set()
   /** Set until the leader has read the registry. */
   isFinding = false
+  /** The earlier leader has recorded all queued tasks that workers have. */
+  isRecorded = false
   /** When all workers of earlier leaders were found. By then, all backlogs are loaded. */
   #foundAtMs: number | undefined
   /** Workers that were found at the beginning and are not linked yet. */
@@ -77,6 +81,13 @@ export class WorkerTable {
     return this.#byNode.get(nodeIdOf(workerId)) ?? []
   }
 
+  /** Returns the node of this worker. An unknown node starts as `recorded`. */
+  addNode(workerId: string, nowMs: number): WorkerNode {
+    const id = nodeIdOf(workerId)
+    if (!this.nodes.has(id)) this.nodes.set(id, new WorkerNode(id, 'recorded', nowMs))
+    return this.nodes.get(id)!
+  }
+
   /** Replaces the worker with the same id. */
   add(worker: WorkerLoad): void {
     const replaced = this.#workers.get(worker.workerId)
@@ -124,7 +135,7 @@ export class WorkerTable {
     this.precedence.forget()
     for (const worker of this.workers.values()) {
       const { workerId, nodeId } = worker
-      isAlone &&= worker.isSelf || worker.isAbsent
+      isAlone &&= worker.isSelf || worker.node.isAbsent
       worker.clusterSize = this.workers.size
       worker.isSick = this.health.isSick(workerId)
       const isResting = worker.isSick && this.health.isResting(workerId, nowMs)
@@ -138,6 +149,7 @@ export class WorkerTable {
     let count = 0
     for (const worker of this.workers.values()) {
       worker.validate()
+      assert(worker.node === this.nodes.get(worker.nodeId), 'the workers of a node share its state')
       count += worker.inFlightCount
     }
     assert(count === this.#holders.size, 'the index of holders lists each task in flight')

@@ -8,13 +8,14 @@ import type {
   Placement,
   Reporter,
 } from '../dispatch/backlog.ts'
-import { EvenPlacement } from '../dispatch/even-placement.ts'
+import { EvenPlacement } from '../dispatch/assignment/even-placement.ts'
 import type { BacklogWriter, Confirmation } from '../dispatch/group-commit.ts'
 import { RateLimiter, type PastStarts } from '../dispatch/rate-limiter.ts'
 import type { Begun, RecordedResult } from '../base/znodes/segment.ts'
 import { isInterrupted, type AttemptResult } from '../base/tasks/outcome.ts'
 import { hasOneAttempt, workerLostError, type Loss } from '../base/tasks/retry-rules.ts'
 import type { TaskError } from '../base/tasks/task-error.ts'
+import { tenureOf, type Tenure } from '../base/tasks/tenure.ts'
 import { checkpointOf } from './checkpoint.ts'
 import type { AttemptPage } from './failed-attempts.ts'
 import { GatheredResults, type GatheredResult } from './gathered-results.ts'
@@ -231,8 +232,9 @@ export class JobBacklog implements Backlog, BacklogWriter<JobWrite> {
     return this.#options
   }
 
-  isExclusive([, attempt]: Item): boolean {
-    return this.isLimited || (this.placement.isMovable && attempt >= this.#options.attempts)
+  tenureOf([, attempt]: Item): Tenure {
+    const isLast = this.placement.isMovable && attempt >= this.#options.attempts
+    return tenureOf({ isLimited: this.isLimited, isLast, mayRestart: !this.spec.hasOneAttempt })
   }
 
   get hasAtMostOnce(): boolean {
@@ -240,10 +242,6 @@ export class JobBacklog implements Backlog, BacklogWriter<JobWrite> {
   }
 
   isAtMostOnce(): boolean {
-    return this.spec.hasOneAttempt
-  }
-
-  outlastsLease(): boolean {
     return this.spec.hasOneAttempt
   }
 

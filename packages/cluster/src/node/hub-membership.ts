@@ -17,7 +17,7 @@ import { SESSION_MARGIN } from './node-session.ts'
 import { keepOffering, watchLink } from './links/offering.ts'
 import type { ResolvedJoin } from './worker/options.ts'
 import { Watchdog } from './handlers/watchdog/watchdog.ts'
-import { WorkerLease } from './worker/worker-lease.ts'
+import { WorkerLease } from '../run/permit/worker-lease.ts'
 import type { Worker } from './worker/worker.ts'
 
 /** The end of the seat removes the registration too. */

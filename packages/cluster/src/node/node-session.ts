@@ -1,5 +1,5 @@
 import type { ZooKeeper } from '@conclave/client'
-import type { NodeSession } from '../run/session-permits.ts'
+import type { NodeSession } from '../run/permit/worker-permit.ts'
 
 /** This part of the session timeout remains for aborted attempts to stop. */
 export const SESSION_MARGIN = 0.1

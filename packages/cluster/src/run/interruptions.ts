@@ -17,17 +17,3 @@ export function mayBeginAgain({ spec, input }: Pick<Attempt, 'spec' | 'input'>):
   if (spec.isAtMostOnce !== true) return true
   return spec.queue !== undefined && decodeQueuedInput(input).extras?.mayBeLost === true
 }
-
-/**
- * Whether the attempt must have stopped before a leader gives it up. `isLimited`: its backlog has a limit of concurrency. The
- * only attempt in a job never moves, and an abort would fail it, so it stops only for such a limit.
- */
-export function isExclusive(
-  { spec, number, input }: Pick<Attempt, 'spec' | 'number' | 'input'>,
-  isLimited: boolean,
-): boolean {
-  if (isLimited) return true
-  if (spec.queue === undefined) return number > 1 && number === spec.attempts
-  const { orderKey, debounceKey, isLast } = decodeQueuedInput(input).extras ?? {}
-  return (isLast ?? orderKey ?? debounceKey) !== undefined || !mayBeginAgain({ spec, input })
-}

@@ -22,9 +22,8 @@ import { printToLog, printUnchanged, type TaskOutputMode } from './printer.ts'
 import { Programs } from './programs.ts'
 import type { AttemptOutcome, AttemptStart, EndReason, RunEffect, RunEvent } from './run-events.ts'
 import { RunMachine, type RunLimits } from './run-machine.ts'
-import { SessionPermits, type NodeSession } from './session-permits.ts'
-import { StopNotices } from './stop-notices.ts'
-import type { StopTerms } from './stop-terms.ts'
+import { PermitRelay } from './permit/permit-relay.ts'
+import type { WorkerPermit } from './permit/worker-permit.ts'
 import { describeCode, type LoadedCode, type TaskCode } from './task-code.ts'
 import type { TaskModuleError } from './task-module-error.ts'
 import {
@@ -34,7 +33,7 @@ import {
   type ThreadHandler,
   type ThreadReport,
 } from './thread-handle.ts'
-import type { AttemptWait, OwnedEvents, StepLine, StepMail, ThreadCommand } from './thread-messages.ts'
+import type { AttemptWait, OwnedEvents, StepLine, StepMail } from './thread-messages.ts'
 
 /** How long a thread may take to close its resources. A thread with a stuck attempt holds a slot meanwhile. */
 const CLOSE_MS: Readonly<Record<EndReason, number>> = {
@@ -58,8 +57,7 @@ export interface TaskRunnerOptions {
   readonly taskOutput?: TaskOutputMode | undefined
   readonly workerId: string
   readonly jobs: JobResponder
-  readonly nodeSession?: NodeSession | undefined
-  readonly stopTerms?: (() => StopTerms) | undefined
+  readonly permit?: WorkerPermit | undefined
   /** For large inputs and results. */
   readonly values: Pick<NodeValues, 'folder' | 'share' | 'obtain'> | RemoteValues
 }
@@ -86,8 +84,7 @@ export class TaskRunner {
   readonly #runner: MachineRunner<RunEvent, RunEffect>
   readonly #threads = new Map<number, RunningThread>()
   readonly #programs: Programs
-  readonly #permits: SessionPermits
-  readonly #stops: StopNotices
+  readonly #permits: PermitRelay
   readonly #loaded = deferred<LoadedCode>()
   readonly #drained = deferred<void>()
   readonly #closed = deferred<void>()
@@ -111,22 +108,13 @@ export class TaskRunner {
     // A thread that is not shared needs its node for the next chunk anyway.
     const shared = options.limits.threads === undefined ? new Map() : this.#threads
     this.lazyResults = new LazyResults(options.platform.clock, shared)
-    const sendToAll = (command: ThreadCommand): void => this.#threads.forEach(thread => thread.send(command))
-    this.#stops = new StopNotices({
+    this.#permits = new PermitRelay({
       clock: options.platform.clock,
-      terms: options.host === undefined ? options.stopTerms : undefined,
+      permit: options.permit,
+      hasOwnThreads: options.host === undefined,
       isBusy: () => this.machine.isBusy,
-      sendToAll,
-    })
-    this.#permits = new SessionPermits({
-      clock: options.platform.clock,
-      session: options.nodeSession,
       step: event => this.step(event),
-      // Send the stop terms before each permit, so that no attempt begins under older terms.
-      sendToAll: command => {
-        this.#stops.send()
-        sendToAll(command)
-      },
+      sendToAll: command => this.#threads.forEach(thread => thread.send(command)),
       lastId: () => this.#nextId - 1,
     })
     // If the runner is closed before it is started, nobody handles this rejection.
@@ -170,7 +158,7 @@ export class TaskRunner {
 
   /** Takes the ids of the backlogs with a limit of concurrency. */
   tellLimited(backlogIds: readonly string[]): void {
-    this.#stops.setLimited(backlogIds)
+    this.#permits.setLimited(backlogIds)
   }
 
   /** Fails the waits of a running attempt. */
@@ -208,7 +196,7 @@ export class TaskRunner {
       case 'startThread':
         return this.#startThread(effect.thread, effect.isShared)
       case 'give':
-        this.#stops.resume()
+        this.#permits.resume()
         return this.#threads.get(effect.thread)?.give(effect.attempts)
       case 'look':
         return this.#threads.get(effect.thread)?.look(effect.withdraw)

@@ -6,7 +6,7 @@ import type { ValueAnswer, ValueQuestion } from '../storage/values/thread-values
 import type { CodeRecord } from './code/code-record.ts'
 import type { JobAnswer, JobQuestion } from './job-questions.ts'
 import type { AttemptSpec, Lane, ThreadOutcome } from './run-events.ts'
-import type { StopTerms } from './stop-terms.ts'
+import type { StopTerms } from './permit/stop-terms.ts'
 import type { TaskCode } from './task-code.ts'
 
 /** The data that a task thread starts with. */
@@ -66,7 +66,7 @@ export interface AttemptWait {
   readonly targets: readonly WaitTarget[]
 }
 
-/** See `StopNotices`. */
+/** See `PermitRelay`. */
 export interface StopNotice {
   readonly terms: StopTerms
   /** When the terms held, by `processMs`. */
@@ -87,7 +87,7 @@ export type ThreadCommand =
   | { readonly type: 'relinked' }
   /** See `LeaderContact`. */
   | { readonly type: 'pong'; readonly inheritedId: number }
-  /** See `Permit.onAnswer`. The attempts up to `staleId` are from an expired session. */
+  /** See `ThreadPermit.onAnswer`. The attempts up to `staleId` are from an expired session. */
   | { readonly type: 'permit'; readonly untilMs: number | undefined; readonly staleId: number }
   | { readonly type: 'terms'; readonly notice: StopNotice }
   | { readonly type: 'deadlock'; readonly id: number; readonly reason: string }

@@ -100,7 +100,7 @@ test.each([
     driver.load(job('j', 1, { options: { attempts: 1 }, isInherited: true, begun }))
     driver.step({ type: 'registryAwaited' })
     driver.link('w')
-    if (!isReading) driver.step({ type: 'registryRead', isRecorded: false })
+    if (!isReading) driver.step({ type: 'registryRead' })
     expect(writes([...driver.tick(5_000), ...driver.tick(5_000)])).toHaveLength(failed)
   },
 )

@@ -25,7 +25,7 @@ test('failed attempt - the next leader waits for the rest of the backoff, and al
   const { pages } = writes(old.step(results(first!, '{}', 'failed')))[0]!.writes[0]!
   const next = new Driver()
   next.load(job('j', 1, { options, pages: pages.map(page => ({ ...page, writtenAtMs: -1_000 })) }))
-  next.step({ type: 'registryRead', isRecorded: false })
+  next.step({ type: 'registryRead' })
   expect(assignments([...next.link('w'), ...next.tick(HOUR_MS - 1_001)])).toEqual([])
   const [second] = assignments(next.tick(1))
   expect(second!.items).toEqual([[0, 2]])

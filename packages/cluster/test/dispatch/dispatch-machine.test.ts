@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { MAX_SEGMENT_BYTES, MAX_VALUE_BYTES } from '../../src/base/znodes/segment.ts'
-import { SELF_AFTER_MS } from '../../src/dispatch/assignment.ts'
+import { SELF_AFTER_MS } from '../../src/dispatch/assignment/suitability.ts'
 import { TaskState } from '../../src/jobs/task-states.ts'
 import {
   assignments,

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { TaskHolders } from '../../src/dispatch/task-holders.ts'
+import { TaskHolders } from '../../src/dispatch/ownership/task-holders.ts'
 import { Driver, job, type Effect } from '../support/dispatch-driver.ts'
 
 const workersOf = (type: string, effects: readonly Effect[]): string[] =>

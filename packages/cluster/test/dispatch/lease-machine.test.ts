@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { LeaseMachine } from '../../src/dispatch/lease-machine.ts'
+import { LeaseMachine } from '../../src/dispatch/leases/lease-machine.ts'
 
 const TERMS = { leaseMs: 15_000, queues: [] }
 const NO_LEASES = { by: 'other', terms: TERMS, lapsed: [], graced: [] }

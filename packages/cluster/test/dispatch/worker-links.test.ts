@@ -2,7 +2,7 @@ import { nodePlatform, nodeRandom, silentLogger } from '@conclave/core'
 import { settle, SimulatedNetwork, VirtualClock } from '@conclave/testing'
 import { expect, test } from 'vitest'
 import { DeathWatch } from '../../src/base/death/death-watch.ts'
-import { LINK_GRACE_MS, WorkerLinks } from '../../src/dispatch/worker-links.ts'
+import { LINK_GRACE_MS, WorkerLinks } from '../../src/dispatch/links/worker-links.ts'
 import type { Testimony } from '../../src/base/members/member-process.ts'
 import { ScriptedWorker } from '../support/scripted-worker.ts'
 

@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from 'vitest'
 import { DeposedError } from '../../src/base/znodes/apply-fenced.ts'
-import { SELF_AFTER_MS } from '../../src/dispatch/assignment.ts'
+import { SELF_AFTER_MS } from '../../src/dispatch/assignment/suitability.ts'
 import { electLeader, submit } from '../support/elected-leader.ts'
 import { ScriptedWorker } from '../support/scripted-worker.ts'
 import { SimulatedCoordination } from '../support/simulated-coordination.ts'

@@ -1,7 +1,7 @@
 // @module-tag ci
 
 import { afterEach, expect, test, vi } from 'vitest'
-import { WaitKeeper } from '../../src/dispatch/wait-keeper.ts'
+import { WaitKeeper } from '../../src/dispatch/waits/wait-keeper.ts'
 import { QueueMachine } from '../../src/queues/machine/queue-machine.ts'
 import { Effects } from '../../src/queues/state/effects.ts'
 import { LedgerWriter } from '../../src/queues/leader/records/ledger-writer.ts'

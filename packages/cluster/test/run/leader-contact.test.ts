@@ -1,6 +1,6 @@
 import { nodeClock, realClock } from '@conclave/core'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { CONTACT_MS, LeaderContact } from '../../src/run/thread/leader-contact.ts'
+import { CONTACT_MS, LeaderContact } from '../../src/run/permit/leader-contact.ts'
 
 function start() {
   const time = { ms: 0, suspendedMs: 0 }

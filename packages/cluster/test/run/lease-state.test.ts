@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { LeaseState } from '../../src/run/lease-state.ts'
+import { LeaseState } from '../../src/run/permit/lease-state.ts'
 
 const renew = (state: LeaseState, atMs: number, videosMs: number) =>
   state.onAnswer(

@@ -46,7 +46,7 @@ export class SimulatedLeader {
     this.#fencingToken = host.store.fencingToken = ++host.store.zxid
     if (host.store.end === undefined) this.loadJob()
     for (const { id } of host.workers) this.#step({ type: 'workerFound', workerId: id })
-    this.#step({ type: 'registryRead', isRecorded: false })
+    this.#step({ type: 'registryRead' })
   }
 
   get wakeAtMs(): number {

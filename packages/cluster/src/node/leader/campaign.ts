@@ -15,7 +15,7 @@ import type { Registration, ServiceDescription, ServiceRegistry } from '@conclav
 import type { Lease } from '@conclave/recipes'
 import { AuditDuty } from '../../base/audit/audit-duty.ts'
 import type { DeathWatch } from '../../base/death/death-watch.ts'
-import type { LeaseMemory } from '../../dispatch/lease-machine.ts'
+import type { LeaseMemory } from '../../dispatch/leases/lease-machine.ts'
 import type { Candidates } from '../../base/members/candidates.ts'
 import type { NodeRole, RoleReport } from '../../base/members/node-report.ts'
 import { observeLeader } from '../../base/members/observe-leader.ts'

@@ -3,8 +3,8 @@ import type { ServiceInstance } from '@conclave/discovery'
 import type { DeathWatch } from '../../base/death/death-watch.ts'
 import { ModuleClaimWriter } from '../../dispatch/module-claim-writer.ts'
 import { Dispatcher } from '../../dispatch/dispatcher.ts'
-import type { LeaseMemory } from '../../dispatch/lease-machine.ts'
-import { Leases } from '../../dispatch/leases.ts'
+import type { LeaseMemory } from '../../dispatch/leases/lease-machine.ts'
+import { Leases } from '../../dispatch/leases/leases.ts'
 import { Fleet } from '../../operations/fleet/fleet.ts'
 import type { HandOver } from '../../operations/fleet/hand-overs.ts'
 import type { FleetWork } from '../../operations/fleet/needed-nodes.ts'
@@ -92,8 +92,8 @@ export class Leader {
         step: event => dispatcher.step(event),
         askForStarts: () => dispatcher.askForStarts(),
         recalled: () => dispatcher.recalled(),
-        holderOf: (backlogId, ticket) => dispatcher.holderOf(backlogId, ticket),
-        isFindingWorkers: () => dispatcher.isFindingWorkers,
+        holderOf: (backlogId, ticket) => dispatcher.holdings.holderOf(backlogId, ticket),
+        isFindingWorkers: () => dispatcher.holdings.isFinding,
         absences: {
           ofTask: (backlogId, ticket) => dispatcher.absences.ofTask(backlogId, ticket),
           ofReservations: queue => dispatcher.absences.ofReservations(queue),
@@ -114,7 +114,7 @@ export class Leader {
       { ...options, logger, onFailure, queueLeases: () => queues.leases() },
       {
         onLapse: (workerId, lapse) => dispatcher.onLapse(workerId, lapse),
-        onSilence: () => dispatcher.onSilence(),
+        onSilence: workerId => dispatcher.onSilence(workerId),
       },
     )
     const dispatcher: Dispatcher<JobWrite> = new Dispatcher({
@@ -148,7 +148,7 @@ export class Leader {
       leadsWithoutWorkers: options.seatTimeoutMs !== undefined,
       work: () => this.#work(),
       isLinked: workerId => dispatcher.isLinked(workerId),
-      knowsTasksOf: workerId => dispatcher.knowsTasksOf(workerId),
+      knowsTasksOf: workerId => dispatcher.holdings.knowsTasksOf(workerId),
       onDrained: workerIds => dispatcher.step({ type: 'workersDrained', workerIds }),
     })
     this.#nodeId = nodeId
@@ -191,7 +191,7 @@ export class Leader {
 
   /** Records the tasks of all workers, and lets them keep those through a restart of the only hub. No further task is assigned. */
   async announceStop(): Promise<void> {
-    if (this.#dispatcher.isFindingWorkers) return
+    if (this.#dispatcher.holdings.isFinding) return
     const { nodeIds, isComplete } = await this.#dispatcher.recordWorkers()
     await this.#leases.announceStop(nodeIds, isComplete ? this.#queues.termNumber() : undefined)
   }

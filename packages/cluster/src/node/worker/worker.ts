@@ -18,20 +18,18 @@ import { FailureLog } from '../../run/failure-log.ts'
 import type { JobResponder } from '../../run/job-questions.ts'
 import type { TaskOutputMode } from '../../run/printer.ts'
 import type { AttemptOutcome } from '../../run/run-events.ts'
-import type { NodeSession } from '../../run/session-permits.ts'
-import { NO_LEASE, type StopTerms } from '../../run/stop-terms.ts'
 import type { LoadedCode } from '../../run/task-code.ts'
-import { TaskRunner, type TaskRunnerOptions } from '../../run/task-runner.ts'
+import { TaskRunner } from '../../run/task-runner.ts'
 import type { OwnedEvents } from '../../run/thread-messages.ts'
 import { CALLS_QUEUE } from '../../queues/model/calls-queue.ts'
 import { postponementOf } from '../../base/tasks/retry-later.ts'
 import { taskModuleName } from '../../base/tasks/task.ts'
 import type { Presence } from '../../base/members/presence.ts'
 import type { RemoteValues } from '../../storage/values/thread-values.ts'
-import { CutOffWatch } from './cut-off-watch.ts'
+import { WorkerPermit, type NodeSession } from '../../run/permit/worker-permit.ts'
 import type { NodeHealth } from './node-health.ts'
 import { Pools } from './pools.ts'
-import type { WorkerLease } from './worker-lease.ts'
+import type { WorkerLease } from '../../run/permit/worker-lease.ts'
 
 export interface WorkerOptions {
   readonly platform: Platform
@@ -81,7 +79,7 @@ export class Worker {
   readonly hostProcess: HostProcess | undefined = ownHostProcess()
   readonly #assignments: Assignments
   readonly #failures: FailureLog
-  readonly #cutOff: CutOffWatch
+  readonly #permit: WorkerPermit
   readonly pools: Pools
   readonly calls: CallServer
   readonly reporter: NodeReporter
@@ -98,10 +96,18 @@ export class Worker {
       slots: { assigned: slots, call: Math.max(slots, MIN_CALL_SLOTS), lent: 2 * slots + LENT_DEPTH },
       threads,
     }
+    this.#permit = new WorkerPermit({
+      clock: platform.clock,
+      session: options.nodeSession,
+      lease: options.lease,
+      isStranded: () => !this.isLinked && this.isHolding,
+      officeToken: options.officeToken,
+      abort: terms => this.#allAssignments.forEach(each => each.abort(terms)),
+    })
     this.#runner = new TaskRunner(
       {
         ...options,
-        ...this.#permission,
+        permit: this.#permit,
         logger: this.#logger,
         jobs: options.newJobResponder(),
         limits,
@@ -135,29 +141,9 @@ export class Worker {
     options.health?.on('turned', () => this.#onHealth())
     // The link may still deliver tasks that the leader has given to others since.
     options.nodeSession.onExpired(() => this.#assignments.leader?.close())
-    const abort = (terms: StopTerms): void => this.#allAssignments.forEach(each => each.abort(terms))
-    this.#cutOff = new CutOffWatch({
-      clock: platform.clock,
-      session: options.nodeSession,
-      isStranded: () => !this.isLinked && this.isHolding,
-      officeToken: options.officeToken,
-      onCutOff: () => abort({ ...(options.lease?.left ?? NO_LEASE), sessionLeftMs: 0 }),
-    })
+    this.#permit.start()
     if (options.lease === undefined) return
-    options.lease.onLapse = left => abort({ ...left, sessionLeftMs: Infinity })
     options.lease.onGrace = () => this.#allAssignments.forEach(each => each.tellTerms())
-  }
-
-  /** Tasks and steps begin, and exclusive attempts go on, only while both the session and the lease are valid. */
-  get #permission(): Pick<TaskRunnerOptions, 'nodeSession' | 'stopTerms'> {
-    const { nodeSession, lease } = this.#options
-    return {
-      nodeSession: {
-        ...nodeSession,
-        leftMs: () => Math.min(nodeSession.leftMs(), lease?.leftMs ?? Infinity),
-      },
-      stopTerms: () => ({ ...(lease?.left ?? NO_LEASE), sessionLeftMs: this.#cutOff.leftMs }),
-    }
   }
 
   #newPools(): Pools {
@@ -173,7 +159,7 @@ export class Worker {
           {
             ...options,
             ...own,
-            ...this.#permission,
+            permit: this.#permit,
             workerId,
             logger,
             jobs: options.newJobResponder(),
@@ -307,8 +293,7 @@ export class Worker {
   /** Stops at once. The leader assigns the worker's tasks to other workers. */
   async close(): Promise<void> {
     this.#isClosed = true
-    this.#cutOff.close()
-    this.#options.lease?.close()
+    this.#permit.close()
     this.#assignments.close()
     await Promise.all([this.#runner.close(), ...this.pools.all.map(pool => pool.close())])
   }
@@ -354,7 +339,7 @@ export class Worker {
 
   /** The leader has got the introduction, so the worker may send messages. */
   onLinked(): void {
-    this.#cutOff.onLinked()
+    this.#permit.onLinked()
     this.#assignments.onOpen()
     this.pools.onOpen()
   }

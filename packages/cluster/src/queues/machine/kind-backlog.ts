@@ -9,21 +9,16 @@ import type {
   Sibling,
   Supply,
 } from '../../dispatch/backlog.ts'
-import { EvenPlacement, MIN_QUEUE_SHARE_MS } from '../../dispatch/even-placement.ts'
+import { EvenPlacement, MIN_QUEUE_SHARE_MS } from '../../dispatch/assignment/even-placement.ts'
 import { assert } from '@conclave/core'
 import { splitCauses } from '../../base/tasks/failure-causes.ts'
 import { isInterrupted, type AttemptResult } from '../../base/tasks/outcome.ts'
-import {
-  hasOneAttempt,
-  isAtMostOnce,
-  mayRunAgain,
-  workerLostError,
-  type Loss,
-} from '../../base/tasks/retry-rules.ts'
+import { hasOneAttempt, isAtMostOnce, workerLostError, type Loss } from '../../base/tasks/retry-rules.ts'
 import { postponementOf } from '../../base/tasks/retry-later.ts'
 import type { StepRequests } from '../../base/tasks/step-request.ts'
 import type { TaskError } from '../../base/tasks/task-error.ts'
 import type { Ticket } from '../../base/tasks/task-id.ts'
+import type { Tenure } from '../../base/tasks/tenure.ts'
 import type { KindEntry } from '../ledger/catalogue/catalogue.ts'
 import { FIRST_ROW, NONE, type Row } from '../ledger/structures/columns.ts'
 import { Phase, type Track } from '../ready/ready-tasks.ts'
@@ -42,6 +37,8 @@ const FIRST_RUN_MS = 125
 const AVERAGE_WEIGHT = 0.1
 /** How many tasks one step of the dispatcher may fail. */
 const MAX_REFUSED = 1_000
+/** The time that a lost task needs to start on another worker. That takes a commit and a message. */
+const RESTART_MS = 500
 
 /** While the nodes get a renamed file one by one, the name of its task is ambiguous. Flows wait this long for the last node. */
 const ROLLOUT_MS = 3_600_000
@@ -153,13 +150,15 @@ export class KindBacklog implements Backlog {
     return row === NONE ? kindQueue.kind.kind : tasks.optionsOf(row)
   }
 
-  isExclusive([ticket]: Item): boolean {
-    const { tasks } = this.#state
+  tenureOf([ticket]: Item): Tenure {
     const row = this.#rowOf(ticket)
-    if (row === NONE) return false
-    const hasOwnLease = this.#track.kindQueue.kind.queue.settings.leaseMs !== undefined
-    const isLast = !mayRunAgain(tasks.optionsOf(row), tasks.details[row])
-    return isLast || hasOwnLease || this.isLimited || tasks.isSerial(row)
+    return row === NONE ? 'link' : this.#state.running.tenureOf(row)
+  }
+
+  canRestartInTime(ticket: number): boolean {
+    const { tasks, ports } = this.#state
+    const isHeldUp = this.state === 'paused' || (this.isPaced && this.#room() === 0)
+    return !isHeldUp && tasks.deadlineOf(this.#rowOf(ticket)) > ports.now() + RESTART_MS
   }
 
   get hasAtMostOnce(): boolean {
@@ -174,11 +173,6 @@ export class KindBacklog implements Backlog {
     const { tasks } = this.#state
     const row = this.#rowOf(ticket)
     return row !== NONE && isAtMostOnce(tasks.optionsOf(row), tasks.details[row])
-  }
-
-  outlastsLease(ticket: number): boolean {
-    const row = this.#rowOf(ticket)
-    return row !== NONE && this.#state.running.outlastsLease(row)
   }
 
   isAwaited(ticket: Ticket): boolean {
@@ -293,9 +287,11 @@ export class KindBacklog implements Backlog {
     const { tasks, ready, log, effects } = state
     const [id, resume] = [tasks.ids[row]!, ready.turns.suspend(tasks.kinds[row]!.queue)]
     log.beginGroup()
+    // A task that has started may have succeeded on its absent worker, so it must not be reported as expired.
+    const isFinal = isLapse === true && ready.phaseOf(row) === Phase.running && this.#isLate(row)
     this.#begin(row, 0)
     const error = JSON.stringify(workerLostError((tasks.details[row]?.attempts ?? 0) + 1, isLapse))
-    failTask(state, row, { error, workerId, codeVersion, cause, isLapse })
+    failTask(state, row, { error, workerId, codeVersion, cause, isLapse, isFinal })
     effects.whenDurable({ type: 'durable', resolve: () => tasks.rowOf(id) === row && ready.putBack(row) })
     // Later tasks must not overtake the lost tasks, and these need the higher fencing token.
     effects.whenDurable({ type: 'durable', resolve: resume })

@@ -1,4 +1,4 @@
-import type { Need, Wait } from '../../dispatch/waits.ts'
+import type { Need, Wait } from '../../dispatch/waits/waits.ts'
 import type { TaskId, Ticket } from '../../base/tasks/task-id.ts'
 import { NONE, type Row } from '../ledger/structures/columns.ts'
 import type { Shelf } from '../ledger/tasks/shelf.ts'

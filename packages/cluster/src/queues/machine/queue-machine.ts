@@ -3,7 +3,7 @@
 // `stalled-waits.ts` and `outlook.ts` explain waits, and `WayBack` returns to format version 1.
 
 import { mapPacked } from '@conclave/core'
-import type { Need } from '../../dispatch/waits.ts'
+import type { Need } from '../../dispatch/waits/waits.ts'
 import type { AttemptLog } from '../../base/tasks/task-event.ts'
 import type { Begun } from '../../base/znodes/segment.ts'
 import type { TaskEnd } from '../../base/tasks/outcome.ts'

@@ -3,7 +3,7 @@
 // from starting, and `Effects` holds back the answers. Each interface below adds what one more group of rules
 // needs. Only `ColdState` can see the store.
 
-import type { QueueAbsences } from '../../dispatch/absence-view.ts'
+import type { QueueAbsences } from '../../dispatch/ownership/absence-view.ts'
 import { FIRST_LINKS_MS } from '../../dispatch/worker-table.ts'
 import type { TaskId, Ticket } from '../../base/tasks/task-id.ts'
 import type { Begun } from '../../base/znodes/segment.ts'

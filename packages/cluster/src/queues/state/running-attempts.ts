@@ -1,10 +1,13 @@
 import type { Holder } from '../../dispatch/backlog.ts'
-import type { AbortedAttempt, AbortProof } from '../../dispatch/open-aborts.ts'
+import type { AbortedAttempt } from '../../dispatch/ownership/holdings.ts'
+import type { AbortProof } from '../../dispatch/ownership/open-aborts.ts'
 import { isLongLimit } from '../../dispatch/rate-limiter.ts'
-import { isAtMostOnce } from '../../base/tasks/retry-rules.ts'
+import { isAtMostOnce, mayRunAgain } from '../../base/tasks/retry-rules.ts'
 import { ABORT_GRACE_MS } from '../../base/tasks/task-abort.ts'
 import type { AttemptLog } from '../../base/tasks/task-event.ts'
 import type { Ticket } from '../../base/tasks/task-id.ts'
+import { tenureOf, type Tenure } from '../../base/tasks/tenure.ts'
+import type { KindEntry } from '../ledger/catalogue/catalogue.ts'
 import { NONE, type Row } from '../ledger/structures/columns.ts'
 import type { Ledger } from '../ledger/ledger.ts'
 import type { TaskTable } from '../ledger/tasks/task-table.ts'
@@ -28,6 +31,8 @@ export interface WorkerPorts {
 export class RunningAttempts {
   /** Whether the reservations cover all workers of earlier leaders. */
   areWorkersFound: boolean
+  /** The kinds of which an absent worker may have unrecorded tasks. */
+  absentKinds: ReadonlySet<KindEntry> = new Set()
   /** The zxid of the last commit that gave up an attempt. */
   fencingToken: bigint | undefined
   /** The attempts that follow their journals. `told` counts the ended entries that the worker has got. */
@@ -80,12 +85,29 @@ export class RunningAttempts {
     return nowMs < reportedAtMs ? reportedAtMs : nowMs + ASK_MS
   }
 
-  /**
-   * Whether the task stays with its worker beyond the lease. It does if it cannot begin again, even with
-   * `maxLosses`. The worker follows the same rule.
-   */
-  outlastsLease(row: Row): boolean {
-    return isAtMostOnce(this.#tasks.optionsOf(row), { maxLosses: this.#tasks.details[row]?.maxLosses })
+  tenureOf(row: Row): Tenure {
+    const tasks = this.#tasks
+    const [options, details] = [tasks.optionsOf(row), tasks.details[row]]
+    const { concurrency, keyConcurrency, leaseMs } = tasks.kinds[row]!.queue.settings
+    return tenureOf({
+      isSerial: tasks.isSerial(row),
+      isLimited: (concurrency ?? keyConcurrency) !== undefined,
+      hasOwnLease: leaseMs !== undefined,
+      isLast: !mayRunAgain(options, details),
+      mayRestart: !isAtMostOnce(options, { maxLosses: details?.maxLosses }),
+      expiresInMs: tasks.deadlineOf(row) - this.#now(),
+    })
+  }
+
+  /** Whether a worker may yet report a result, although the task may not be reserved for that worker. */
+  mayReport(row: Row): boolean {
+    if (this.mayRun(row)) return true
+    return this.absentKinds.has(this.#tasks.kinds[row]!) && this.mayBeUnrecorded(row)
+  }
+
+  /** Like `wasOnOffer`, except for at-most-once tasks. The log names the worker of each such task. */
+  mayBeUnrecorded(row: Row): boolean {
+    return this.wasOnOffer(row) && !isAtMostOnce(this.#tasks.optionsOf(row), this.#tasks.details[row])
   }
 
   /** Whether a worker has the task, or may have it from an earlier leader. */
@@ -142,7 +164,7 @@ export class RunningAttempts {
         ? { queue: queue.name }
         : {
             queue: queue.name,
-            holder: { workerId, backlogId, index, outlastsLease: this.outlastsLease(row) },
+            holder: { workerId, backlogId, index, tenure: this.tenureOf(row) },
           }
     this.#log.open.effects.push({ type: 'durable', resolve: () => this.#whenStopped(attempt, stop) })
   }

@@ -17,11 +17,10 @@ import { RunningAttempt, type ContextServices } from './attempt.ts'
 import { AttemptWaits } from './attempt-waits.ts'
 import { attemptScope, currentAttempt, currentStep } from './current-attempt.ts'
 import type { LoadedTasks } from './load-tasks.ts'
-import { Permit } from './permit.ts'
+import { ThreadPermit } from '../permit/thread-permit.ts'
 import type { ThreadResources } from './resources.ts'
 import { HolderDisplay } from './show-holder.ts'
 import { StepHost } from './step-host.ts'
-import { StopWatch } from './stop-watch.ts'
 import { TaskOutput } from './task-output.ts'
 import { ThreadJobs } from './thread-jobs.ts'
 
@@ -67,14 +66,10 @@ export class AttemptHost {
   readonly #values: ThreadValues
   readonly #waits: AttemptWaits
   readonly #jobs: ThreadJobs
-  readonly #permit: Permit
+  readonly #permit: ThreadPermit
   readonly #resources: ThreadResources
   /** The attempts that wait for a promise, by id. */
   readonly #waiting = new YoungMap<number, RunningAttempt>()
-  readonly #stops = new StopWatch(
-    () => this.running,
-    attempt => this.#stop(attempt),
-  )
   #holders: HolderDisplay | undefined
   /** In a thread that is not shared: lets the next attempt begin. */
   #onFree: (() => void) | undefined
@@ -92,7 +87,13 @@ export class AttemptHost {
       send({ type: 'value', number, question }),
     )
     this.#jobs = new ThreadJobs(this.#values, (number, question) => send({ type: 'job', number, question }))
-    this.#permit = new Permit(() => send({ type: 'needsPermit' }))
+    this.#permit = new ThreadPermit({
+      ask: () => send({ type: 'needsPermit' }),
+      stop: mustStop => {
+        for (const each of this.running)
+          if (mustStop({ spec: each.spec, number: each.context.attempt, input: each.line })) this.#stop(each)
+      },
+    })
     const steps = new StepHost({
       permit: this.#permit,
       values: this.#values,
@@ -148,7 +149,7 @@ export class AttemptHost {
       case 'permit':
         return this.#permit.onAnswer(command.untilMs, command.staleId)
       case 'terms':
-        return this.#stops.onNotice(command.notice)
+        return this.#permit.onNotice(command.notice)
       case 'deadlock':
         return this.#waits.fail(command.id, command.reason)
       case 'abort':

@@ -63,7 +63,7 @@ export class RunningAttempt {
   /** Set once an attempt at a queued task has told or printed something. */
   hasLog = false
   hasReportedProgress = false
-  /** Set if `StopWatch` has aborted the attempt. */
+  /** Set if `ThreadPermit` has aborted the attempt. */
   isStopped = false
   /** Set once the leader gets a step that has succeeded. That step resets the count of attempts. */
   hasProgress = false

@@ -9,12 +9,12 @@ import type { ThreadValues } from '../../storage/values/thread-values.ts'
 import { Replay, type JobPorts, type ReplayPorts } from '../steps/replay.ts'
 import type { StepMail, ThreadMessage } from '../thread-messages.ts'
 import type { RunningAttempt } from './attempt.ts'
-import { LeaderContact } from './leader-contact.ts'
-import type { Permit } from './permit.ts'
+import { LeaderContact } from '../permit/leader-contact.ts'
+import type { ThreadPermit } from '../permit/thread-permit.ts'
 
 export interface StepHostPorts extends Pick<ReplayPorts, 'nameOf' | 'currentStep'> {
   readonly values: ThreadValues
-  readonly permit: Permit
+  readonly permit: ThreadPermit
   send(message: ThreadMessage): void
   /** Sends `takeMail` to the node soon. */
   wakeNode(): void

@@ -1,6 +1,6 @@
 import type { HeldBacklogs } from '../../../base/link/messages.ts'
 import type { AttemptSpec } from '../../../run/run-events.ts'
-import { processMs } from '../../../run/thread/permit.ts'
+import { processMs } from '../../../run/permit/thread-permit.ts'
 import { ROW_CELLS } from './shared-state.ts'
 import type { ToWatchdog } from './watchdog-messages.ts'
 

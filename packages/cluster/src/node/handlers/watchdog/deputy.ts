@@ -13,8 +13,8 @@ import type {
   PoolIntroduction,
   WorkerMessage,
 } from '../../../base/link/messages.ts'
-import { LeaseState } from '../../../run/lease-state.ts'
-import { processMs } from '../../../run/thread/permit.ts'
+import { LeaseState } from '../../../run/permit/lease-state.ts'
+import { processMs } from '../../../run/permit/thread-permit.ts'
 import { ROW_CELLS, type SharedState } from './shared-state.ts'
 import type { BegunBacklog, WatchdogData, WorkerNotes } from './watchdog-messages.ts'
 

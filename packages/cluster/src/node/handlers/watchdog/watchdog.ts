@@ -25,7 +25,7 @@ import type {
   WorkerIntroduction,
   WorkerMessage,
 } from '../../../base/link/messages.ts'
-import type { LeaseState } from '../../../run/lease-state.ts'
+import type { LeaseState } from '../../../run/permit/lease-state.ts'
 import type { StartGate } from '../../../run/thread/attempt-host.ts'
 import { receiveError, type SentError } from '../port-calls.ts'
 import { BegunAttempts } from './begun-attempts.ts'

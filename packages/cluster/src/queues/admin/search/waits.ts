@@ -1,6 +1,6 @@
 // Explains why tasks do not begin. It only reads: `ready/` makes the decisions.
 
-import type { Absence } from '../../../dispatch/absence-view.ts'
+import type { Absence } from '../../../dispatch/ownership/absence-view.ts'
 import { absenceAt, type WorkerAbsence } from '../../../base/members/unreachable-workers.ts'
 import type { TaskError } from '../../../base/tasks/task-error.ts'
 import { formatTaskId } from '../../../base/tasks/task-id.ts'

@@ -13,7 +13,7 @@ export function onDeadline(state: AdmissionState, row: Row): void {
   if (ready.phaseOf(row) === Phase.held)
     return state.effects.dispatch({ type: 'backlogsRestricted', backlogIds: [task.kind.id] })
   if (ready.phaseOf(row) === Phase.running) return
-  if (running.mayRun(row)) return ready.timers.set(row, running.knownAtMs)
+  if (running.mayReport(row)) return ready.timers.set(row, running.knownAtMs)
   const attempt = (task.details!.attempts ?? 0) + 1
   state.feeds.explainFailure({ queue: task.kind.queue.name, attempt, workerId: '', error: EXPIRED })
   state.log.write(['expire', task.id])

@@ -27,6 +27,8 @@ export interface Failure extends AttemptReport {
   readonly cause: FailureCause
   /** See `planRetry`. */
   readonly isLapse?: boolean | undefined
+  /** No retry follows this loss. */
+  readonly isFinal?: boolean
 }
 
 /** Gives a live task its outcome. `workerId` has reported it, and is empty if the leader ends the task. */
@@ -76,7 +78,10 @@ export function failTask(state: AdmissionState, row: Row, report: Failure): void
   const error = isFull || Buffer.byteLength(whole) > MAX_ERROR_BYTES ? shorten(whole) : whole
   noteAttempt(state, row, cause === 'thrown' || cause === 'final' ? 'failed' : 'lost', report, whole)
   const atMs = Math.floor(ports.now())
-  const planned = planRetry(tasks.optionsOf(row), details ?? {}, cause, ports.random, report.isLapse)
+  const planned =
+    report.isFinal === true
+      ? undefined
+      : planRetry(tasks.optionsOf(row), details ?? {}, cause, ports.random, report.isLapse)
   const failed = planned === undefined ? tasks.fieldsOf(row) : undefined
   state.feeds.explainFailure({ queue: kind.queue, attempt, workerId, error })
   if (planned !== undefined) {

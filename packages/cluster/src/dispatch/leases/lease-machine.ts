@@ -1,0 +1,339 @@
+// The leader's side of the leases of a hub's workers. The leader makes a fenced write before it answers a
+// renewal, and before it moves a task. A deposed leader can therefore do neither. So the next leader may
+// count each lease from the moment at which it took office.
+
+import { assert, type Machine } from '@conclave/core'
+import { leaseMsOf, type LeaseRequest, type LeaseTerms, type Moment } from '../../base/link/lease-messages.ts'
+import type { Lapse } from '../ownership/worker-node.ts'
+import type { LeaseRecord } from './lease-record.ts'
+
+const CHECK_MS = 250
+/** All renewals within this time share one write. */
+const WRITE_MS = 100
+/** After this silence, the worker gets no new tasks, and users see it as absent. */
+export const SILENT_MS = 3_000
+
+/**
+ * What a process keeps between its terms. Without it, all leases would start again when a stand-in is
+ * elected.
+ */
+export interface LeaseMemory {
+  readonly id: string
+  /** When this process last heard each worker. These times are valid only until another leader writes the record. */
+  heardAtMs: ReadonlyMap<string, number>
+}
+
+export interface LeaseMachineOptions {
+  /** The last record that an earlier leader has written. */
+  readonly record: LeaseRecord | undefined
+  readonly memory: LeaseMemory
+  /** Any time after the leader has taken office. */
+  readonly officeAtMs: number
+  /** The present settings of the hub and of its queues. */
+  readonly wanted: () => LeaseTerms
+  /** Whether the leader knows without a write that it is in office, because the only server shares its thread. */
+  readonly isInOffice: () => boolean
+}
+
+export type LeaseEvent =
+  /** The worker was in the registry at the start of the term, so it may have a lease of an earlier leader. */
+  | { readonly type: 'found'; readonly nodeId: string }
+  /** All workers of earlier leaders are found. */
+  | { readonly type: 'allFound' }
+  | { readonly type: 'linked'; readonly nodeId: string }
+  | { readonly type: 'asked'; readonly nodeId: string; readonly request: LeaseRequest }
+  /** The link for the renewals has ended, so its request needs no answer. */
+  | { readonly type: 'unlinked'; readonly nodeId: string }
+  /** The worker has left the registry, or obeys no lease any more. */
+  | { readonly type: 'left'; readonly nodeId: string }
+  /** The hub stops, and the tasks of these workers are durable. `grace` follows. */
+  | {
+      readonly type: 'stopping'
+      readonly graced: readonly string[]
+      readonly recordedTerm: string | undefined
+    }
+  | { readonly type: 'written' }
+  | { readonly type: 'woke' }
+
+export type LeaseEffect =
+  /** Answer with `written`. Only one write is in flight at a time. */
+  | { readonly type: 'write'; readonly record: LeaseRecord }
+  | { readonly type: 'answer'; readonly nodeId: string; readonly sentAt: Moment; readonly terms: LeaseTerms }
+  /** The grace of these workers is durable. */
+  | { readonly type: 'grace'; readonly nodeIds: readonly string[] }
+  | { readonly type: 'lapse'; readonly nodeId: string; readonly lapse: Lapse }
+  /** The worker has become silent, or has spoken again. */
+  | { readonly type: 'silence'; readonly nodeId: string }
+
+interface Holder {
+  heardAtMs: number
+  /** The latest request without an answer. */
+  sentAt: Moment | undefined
+  /** The queues whose leases still ran when the worker was last given up. Set only while it is given up. */
+  except: readonly string[] | undefined
+  isSilent: boolean
+}
+
+interface Write {
+  readonly record: LeaseRecord
+  readonly requests: readonly (readonly [nodeId: string, sentAt: Moment])[]
+  readonly atMs: number
+  readonly announces: readonly string[] | undefined
+}
+
+export class LeaseMachine implements Machine<LeaseEvent, LeaseEffect> {
+  readonly #options: LeaseMachineOptions
+  readonly #holders = new Map<string, Holder>()
+  readonly #graced: Set<string>
+  /**
+   * The workers that the record names as given up. Such a worker gets its next answer only after a further
+   * write.
+   */
+  readonly #lapsed: Set<string>
+  /** Earlier lease terms, which workers may still hold. No answer has granted them since `sinceMs`. */
+  #former: { readonly terms: LeaseTerms; readonly sinceMs: number }[] = []
+  #wanted: LeaseTerms
+  /** The wanted terms, once this leader has written them. */
+  #granted: LeaseTerms | undefined
+  #write: (Write & { readonly wanted: LeaseTerms }) | undefined
+  #stop: { readonly recordedTerm: string | undefined; announces: readonly string[] | undefined } | undefined
+  #isOutdated = false
+  #checkAtMs = 0
+  #writeAtMs = 0
+  #effects: LeaseEffect[] = []
+
+  constructor(options: LeaseMachineOptions) {
+    const { record, officeAtMs } = options
+    this.#options = options
+    this.#wanted = options.wanted()
+    this.#graced = new Set(record?.graced)
+    this.#lapsed = new Set(record?.lapsed.map(([nodeId]) => nodeId))
+    if (record !== undefined) this.#former.push({ terms: record.terms, sinceMs: officeAtMs })
+  }
+
+  get wakeAtMs(): number | undefined {
+    const checkAtMs = this.#holders.size === 0 ? Infinity : this.#checkAtMs
+    const atMs = Math.min(
+      checkAtMs,
+      this.#isOutdated && this.#write === undefined ? this.#writeAtMs : Infinity,
+    )
+    return atMs === Infinity ? undefined : atMs
+  }
+
+  step(event: LeaseEvent & { readonly nowMs: number }): readonly LeaseEffect[] {
+    const { nowMs } = event
+    this.#effects = []
+    if (nowMs >= this.#checkAtMs) this.#check(nowMs)
+    this.#handle(event)
+    if (this.#isOutdated && this.#write === undefined && nowMs >= this.#writeAtMs) this.#beginWrite(nowMs)
+    return this.#effects
+  }
+
+  /** Returns `undefined` for a worker without a lease. */
+  heardAtMsOf(nodeId: string): number | undefined {
+    return this.#holders.get(nodeId)?.heardAtMs
+  }
+
+  isSilent(nodeId: string): boolean {
+    return this.#holders.get(nodeId)?.isSilent === true
+  }
+
+  hasGrace(nodeId: string): boolean {
+    return this.#graced.has(nodeId)
+  }
+
+  /** Whether some leader has given the worker up, and none has answered it since. */
+  wasGivenUp(nodeId: string): boolean {
+    return this.#lapsed.has(nodeId)
+  }
+
+  /**
+   * The longest leases that a worker may have now. A shortened lease applies only after the longer leases
+   * have run out.
+   */
+  termsAt(nowMs: number): LeaseTerms {
+    const queues = new Map(this.#wanted.queues)
+    let { leaseMs } = this.#wanted
+    for (const { terms, sinceMs } of this.#former) {
+      if (nowMs < sinceMs + terms.leaseMs) leaseMs = Math.max(leaseMs, terms.leaseMs)
+      for (const [queue, ms] of terms.queues)
+        if (nowMs < sinceMs + ms) queues.set(queue, Math.max(ms, queues.get(queue) ?? 0))
+    }
+    return { leaseMs, queues: [...queues].map(([queue, ms]) => [queue, Math.max(ms, leaseMs)]) }
+  }
+
+  /**
+   * The lease for a worker that has had none so far. It applies until the worker's first renewal is answered.
+   */
+  get offeredMs(): number {
+    return Math.min(this.#wanted.leaseMs, this.#options.record?.terms.leaseMs ?? Infinity)
+  }
+
+  /** Updates the `LeaseMemory`. Call this when the term ends. */
+  remember(): void {
+    const { memory, record } = this.#options
+    const isValid = this.#granted !== undefined || record?.by === memory.id
+    memory.heardAtMs = new Map(isValid ? [...this.#holders].map(([id, each]) => [id, each.heardAtMs]) : [])
+  }
+
+  inspect(): {
+    readonly holders: number
+    readonly lapsed: readonly string[]
+    readonly graced: readonly string[]
+  } {
+    return { holders: this.#holders.size, lapsed: [...this.#lapsed], graced: [...this.#graced] }
+  }
+
+  validate(): void {
+    for (const [nodeId, { except }] of this.#holders)
+      assert(except === undefined || this.#lapsed.has(nodeId), 'a worker is given up only after a write')
+  }
+
+  #handle(event: LeaseEvent & { readonly nowMs: number }): void {
+    switch (event.type) {
+      case 'found':
+        return this.#found(event.nodeId, event.nowMs)
+      case 'allFound':
+        for (const ids of [this.#graced, this.#lapsed])
+          for (const nodeId of ids) if (!this.#holders.has(nodeId)) ids.delete(nodeId)
+        return
+      case 'linked':
+        // Write at once, so that a new link does not wait for its first lease.
+        this.#writeAtMs = 0
+        return void this.#hear(event.nodeId, event.nowMs)
+      case 'asked':
+        return this.#asked(event.nodeId, event.request, event.nowMs)
+      case 'unlinked': {
+        const holder = this.#holders.get(event.nodeId)
+        if (holder !== undefined) holder.sentAt = undefined
+        return
+      }
+      case 'left':
+        if (this.isSilent(event.nodeId)) this.#effects.push({ type: 'silence', nodeId: event.nodeId })
+        for (const each of [this.#holders, this.#graced, this.#lapsed]) each.delete(event.nodeId)
+        return
+      case 'stopping':
+        for (const nodeId of event.graced) this.#graced.add(nodeId)
+        this.#stop = { recordedTerm: event.recordedTerm, announces: event.graced }
+        this.#isOutdated = true
+        this.#writeAtMs = 0
+        return
+      case 'written':
+        return this.#written(event.nowMs)
+      case 'woke':
+    }
+  }
+
+  #found(nodeId: string, nowMs: number): void {
+    const { record, memory, officeAtMs } = this.#options
+    const silentMs = record?.lapsed.find(([id]) => id === nodeId)?.[1] ?? 0
+    const rememberedMs = record?.by === memory.id ? memory.heardAtMs.get(nodeId) : undefined
+    const heardAtMs = Math.min(officeAtMs - silentMs, rememberedMs ?? Infinity)
+    this.#holders.set(nodeId, { heardAtMs, sentAt: undefined, except: undefined, isSilent: false })
+    if (silentMs > 0) this.#checkAtMs = nowMs
+  }
+
+  #hear(nodeId: string, nowMs: number): Holder {
+    const known = this.#holders.get(nodeId)
+    const holder = { heardAtMs: nowMs, sentAt: known?.sentAt, except: undefined, isSilent: false }
+    this.#holders.set(nodeId, holder)
+    if (known?.isSilent === true) this.#effects.push({ type: 'silence', nodeId })
+    return holder
+  }
+
+  #asked(nodeId: string, { sentAt, hasGrace }: LeaseRequest, nowMs: number): void {
+    const holder = this.#hear(nodeId, nowMs)
+    // A request without a grace ends the worker's grace, except while the hub stops. The worker may then have
+    // sent it before the grace arrived.
+    if (!hasGrace && this.#stop === undefined && this.#graced.delete(nodeId)) this.#isOutdated = true
+    const terms = this.#granted
+    if (terms !== undefined && !this.#lapsed.has(nodeId) && this.#options.isInOffice()) {
+      holder.sentAt = undefined
+      this.#effects.push({ type: 'answer', nodeId, sentAt, terms })
+    } else {
+      holder.sentAt = sentAt
+      this.#isOutdated = true
+    }
+  }
+
+  #check(nowMs: number): void {
+    this.#checkAtMs = nowMs + CHECK_MS
+    const wanted = this.#options.wanted()
+    if (JSON.stringify(wanted) !== JSON.stringify(this.#wanted)) {
+      this.#former.push({ terms: this.#wanted, sinceMs: nowMs })
+      this.#wanted = wanted
+      this.#granted &&= shorterOf(this.#granted, wanted)
+      this.#isOutdated = true
+    }
+    this.#former = this.#former.filter(({ terms, sinceMs }) => nowMs < sinceMs + longestOf(terms))
+    const terms = this.termsAt(nowMs)
+    for (const [nodeId, holder] of this.#holders) {
+      const silentMs = nowMs - holder.heardAtMs
+      if (silentMs < Math.min(SILENT_MS, terms.leaseMs)) continue
+      if (!holder.isSilent) this.#effects.push({ type: 'silence', nodeId })
+      holder.isSilent = true
+      if (this.#write === undefined && lapseOf(holder, silentMs, terms) !== undefined) this.#isOutdated = true
+    }
+  }
+
+  #beginWrite(nowMs: number): void {
+    const terms = this.termsAt(nowMs)
+    const requests: [string, Moment][] = []
+    const lapsed: [string, number][] = []
+    for (const [nodeId, holder] of this.#holders) {
+      const silentMs = Math.floor(nowMs - holder.heardAtMs)
+      if (holder.sentAt !== undefined) requests.push([nodeId, holder.sentAt])
+      else if (silentMs >= terms.leaseMs) lapsed.push([nodeId, silentMs])
+      holder.sentAt = undefined
+    }
+    for (const [nodeId] of lapsed) this.#lapsed.add(nodeId)
+    const { recordedTerm, announces } = this.#stop ?? {}
+    const record = { by: this.#options.memory.id, terms, lapsed, graced: [...this.#graced], recordedTerm }
+    this.#write = { record, requests, atMs: nowMs, announces, wanted: this.#wanted }
+    if (this.#stop !== undefined) this.#stop.announces = undefined
+    this.#isOutdated = false
+    this.#writeAtMs = nowMs + WRITE_MS
+    this.#effects.push({ type: 'write', record })
+  }
+
+  #written(nowMs: number): void {
+    const { record, requests, atMs, announces, wanted } = this.#write!
+    const terms = (this.#granted = shorterOf(wanted, this.#wanted))
+    this.#write = undefined
+    this.#isOutdated ||= wanted !== this.#wanted
+    for (const [nodeId, sentAt] of requests) {
+      this.#lapsed.delete(nodeId)
+      this.#effects.push({ type: 'answer', nodeId, sentAt, terms })
+    }
+    for (const [nodeId, silentMs] of record.lapsed) {
+      const holder = this.#holders.get(nodeId)
+      if (holder === undefined || holder.heardAtMs >= atMs) continue
+      const except = lapseOf(holder, silentMs, this.termsAt(nowMs))
+      if (except === undefined) continue
+      holder.except = except
+      this.#effects.push({ type: 'lapse', nodeId, lapse: { except, hasGrace: this.#graced.has(nodeId) } })
+    }
+    if (announces !== undefined) this.#effects.push({ type: 'grace', nodeIds: announces })
+  }
+}
+
+/** Returns the queues whose leases still run, or `undefined` if no further lease has ended. */
+function lapseOf({ except }: Holder, silentMs: number, terms: LeaseTerms): readonly string[] | undefined {
+  if (silentMs < terms.leaseMs) return undefined
+  const running = (except ?? terms.queues.map(([queue]) => queue)).filter(
+    queue => silentMs < leaseMsOf(terms, queue),
+  )
+  return running.length === except?.length ? undefined : running
+}
+
+function shorterOf(a: LeaseTerms, b: LeaseTerms): LeaseTerms {
+  if (a === b) return a
+  return {
+    leaseMs: Math.min(a.leaseMs, b.leaseMs),
+    queues: a.queues.map(([queue, ms]) => [queue, Math.min(ms, leaseMsOf(b, queue))]),
+  }
+}
+
+function longestOf({ leaseMs, queues }: LeaseTerms): number {
+  return Math.max(leaseMs, ...queues.map(([, ms]) => ms))
+}

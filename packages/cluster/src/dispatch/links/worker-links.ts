@@ -1,0 +1,323 @@
+import {
+  Backoff,
+  formatEndpoint,
+  type Endpoint,
+  type Logger,
+  type Network,
+  type Platform,
+  type Timer,
+} from '@conclave/core'
+import type { DeathWatch } from '../../base/death/death-watch.ts'
+import type { MemberProcess } from '../../base/members/member-process.ts'
+import { LeaderLink } from '../../base/link/leader-link.ts'
+import {
+  nodeIdOf,
+  type LeaderMessage,
+  type WorkerIntroduction,
+  type WorkerMessage,
+} from '../../base/link/messages.ts'
+import type { OfferedLinks } from '../../base/link/offered-links.ts'
+import { CUT_OFF_TIMEOUTS, type Presence } from '../../base/members/presence.ts'
+import type { UnreachableWorker } from '../../base/members/unreachable-workers.ts'
+import type { Leases } from '../leases/leases.ts'
+
+/** A worker that is registered but has no link for this long counts as unreachable. */
+export const LINK_GRACE_MS = 1_000
+/** A worker notices a silent link at most this much later than the leader. */
+const NOTICE_MS = 20_000
+/** For nodes that publish no `Presence`. */
+const DEFAULT_SESSION_TIMEOUT_MS = 10_000
+
+const RECONNECT_BACKOFF = { baseMs: 20, maxMs: 1_000 }
+
+/** The messages that concern the worker's tasks. */
+export type WorkMessage = Exclude<WorkerMessage, { readonly type: 'session' | 'events' }>
+
+export interface WorkerLinksOptions {
+  readonly platform: Platform
+  readonly logger: Logger
+  /** Connects only to processes that know the cluster's secret. */
+  readonly network: Network
+  readonly leaderId: string
+  readonly fencingToken: bigint
+  readonly deathWatch: DeathWatch
+  readonly offers?: OfferedLinks | undefined
+  readonly leases?: Pick<Leases, 'offer' | 'withdraw' | 'holders'> | undefined
+}
+
+export interface WorkerLinksHandler {
+  /** An attempt to connect has failed. The leader will try again. */
+  onConnectFailed(workerId: string): void
+  onLinked(workerId: string, introduction: WorkerIntroduction): void
+  onUnlinked(workerId: string): void
+  /** The worker is unreachable, but may still run its tasks. `isSuspected`: its port refuses connections. */
+  onAbsent(workerId: string, isSuspected: boolean): void
+  /** The worker is dead, has left the registry, or has been cut off for so long that it has given up its tasks. */
+  onGone(workerId: string): void
+  onMessage(workerId: string, message: WorkMessage, lines: readonly string[]): void
+  /** The list of unreachable workers has changed. */
+  onUnreachable(): void
+}
+
+interface WorkerPeer {
+  readonly endpoint: Endpoint
+  readonly backoff: Backoff
+  readonly sessionTimeoutMs: number
+  /** When its last link has ended, or when the leader has found it. */
+  unlinkedAtMs: number
+  /** After this time without a link, the worker counts as gone. See `WorkerPermit`. */
+  readonly patienceMs: number
+  /** The process at the other end of the last link, or else the process in the registry. */
+  process: MemberProcess | undefined
+  link: LeaderLink | undefined
+  isOpen: boolean
+  hasLinked: boolean
+  /** Whether the worker has been reported as gone since its last link. */
+  isGone: boolean
+  /** Resolves when the `DeathWatch` has examined the current outage. */
+  examined: Promise<void> | undefined
+  reconnect: Timer | undefined
+  /**
+   * Runs while the worker has no link. It fires when the worker counts as unreachable, and again when it
+   * counts as gone.
+   */
+  grace: Timer | undefined
+  isUnreachable: boolean
+  /** Why the last attempt to connect failed. */
+  failure: string | undefined
+}
+
+/**
+ * The leader's links, one to each node in the registry. The pools of a node share its link. A broken link is connected again while the worker is
+ * registered.
+ */
+export class WorkerLinks {
+  readonly #options: WorkerLinksOptions
+  readonly #handler: WorkerLinksHandler
+  readonly #peers = new Map<string, WorkerPeer>()
+  #closed = false
+
+  constructor(options: WorkerLinksOptions, handler: WorkerLinksHandler) {
+    this.#options = options
+    this.#handler = handler
+  }
+
+  /** Adds a worker from the registry. The address of a known worker may have changed. */
+  add(workerId: string, endpoint: Endpoint, presence?: Presence): void {
+    const known = this.#peers.get(workerId)
+    if (known !== undefined) {
+      if (formatEndpoint(known.endpoint) === formatEndpoint(endpoint)) return
+      this.remove(workerId)
+    }
+    const backoff = new Backoff(this.#options.platform.random, RECONNECT_BACKOFF)
+    const sessionTimeoutMs = presence?.sessionTimeoutMs ?? DEFAULT_SESSION_TIMEOUT_MS
+    const peer: WorkerPeer = {
+      endpoint,
+      backoff,
+      sessionTimeoutMs,
+      unlinkedAtMs: 0,
+      patienceMs: (CUT_OFF_TIMEOUTS + 1) * sessionTimeoutMs + NOTICE_MS,
+      process: presence && { nodeId: workerId, endpoint, ...presence },
+      link: undefined,
+      isOpen: false,
+      hasLinked: false,
+      isGone: false,
+      examined: undefined,
+      reconnect: undefined,
+      grace: undefined,
+      isUnreachable: false,
+      failure: undefined,
+    }
+    this.#peers.set(workerId, peer)
+    this.#startGrace(workerId, peer)
+    this.#connect(workerId, peer)
+  }
+
+  /** The worker has left the registry. */
+  remove(workerId: string): void {
+    const peer = this.#peers.get(workerId)
+    if (peer === undefined) return
+    const wasListed = this.#isListed(workerId, peer)
+    this.#peers.delete(workerId)
+    this.#end(workerId, peer)
+    this.#forget(workerId, peer)
+    if (wasListed) this.#handler.onUnreachable()
+  }
+
+  send(workerId: string, message: LeaderMessage, lines: readonly string[] = []): void {
+    this.#linkTo(workerId)?.send(addressed(message, workerId), lines)
+  }
+
+  /** Sends the message together with the next one, or after the present callback. */
+  sendSoon(workerId: string, message: LeaderMessage, lines: readonly string[]): void {
+    this.#linkTo(workerId)?.sendSoon(addressed(message, workerId), lines)
+  }
+
+  /** For a message that nothing waits for. It keeps its place among the other messages. */
+  sendLazily(workerId: string, message: LeaderMessage): void {
+    this.#linkTo(workerId)?.sendLazily(addressed(message, workerId))
+  }
+
+  isLinked(workerId: string): boolean {
+    return this.#peers.get(workerId)?.isOpen === true
+  }
+
+  /** Returns `undefined` unless the worker is unreachable or silent, or has not linked yet. */
+  outageOf(workerId: string): { readonly sinceMs: number; readonly sessionTimeoutMs: number } | undefined {
+    const peer = this.#peers.get(workerId)
+    if (peer === undefined || (peer.hasLinked && !this.#isListed(workerId, peer))) return undefined
+    return { sinceMs: peer.unlinkedAtMs, sessionTimeoutMs: peer.sessionTimeoutMs }
+  }
+
+  /** The workers that are unreachable or silent. */
+  unreachable(): UnreachableWorker[] {
+    return [...this.#peers]
+      .filter(([workerId, peer]) => this.#isListed(workerId, peer))
+      .map(([workerId, peer]) => ({ workerId, endpoint: peer.endpoint, reason: reasonOf(peer) }))
+  }
+
+  isGone(workerId: string): boolean {
+    return this.#peers.get(workerId)?.isGone !== false
+  }
+
+  /**
+   * Closes the link of a worker whose lease has ended. Later messages on that link are void, so the worker must link
+   * again.
+   */
+  cut(workerId: string): void {
+    const peer = this.#peers.get(workerId)
+    if (peer?.isOpen !== true) return
+    this.#unlink(workerId, peer)
+    peer.link!.close()
+  }
+
+  close(): void {
+    this.#closed = true
+    for (const [workerId, peer] of this.#peers) this.#end(workerId, peer)
+  }
+
+  #linkTo(workerId: string): LeaderLink | undefined {
+    const peer = this.#peers.get(nodeIdOf(workerId))
+    return peer?.isOpen === true ? peer.link : undefined
+  }
+
+  #end(workerId: string, peer: WorkerPeer): void {
+    this.#options.leases?.withdraw(workerId)
+    peer.reconnect?.cancel()
+    peer.grace?.cancel()
+    peer.link?.close()
+  }
+
+  #connect(workerId: string, peer: WorkerPeer): void {
+    const { platform, network, offers, leases, leaderId, fencingToken } = this.#options
+    const { endpoint } = peer
+    const lease = endpoint.port === 0 ? leases?.offer(workerId) : undefined
+    const link = new LeaderLink(
+      { clock: platform.clock, network, offers, endpoint, leaderId, workerId, fencingToken, lease },
+      {
+        onOpen: introduction => this.#onOpen(workerId, peer, introduction),
+        onMessage: (message, lines) => this.#onMessage(workerId, peer, message, lines),
+        onClose: error => this.#onClose(workerId, peer, error),
+      },
+    )
+    peer.link = link
+  }
+
+  #isPresent(workerId: string, peer: WorkerPeer): boolean {
+    return !this.#closed && this.#peers.get(workerId) === peer
+  }
+
+  #onMessage(workerId: string, peer: WorkerPeer, message: WorkerMessage, lines: readonly string[]): void {
+    if (!this.#isPresent(workerId, peer) || !peer.isOpen) return
+    if (message.type === 'session') peer.process = { ...peer.process!, session: message.credentials }
+    else if (message.type !== 'events') this.#handler.onMessage(workerId, message, lines)
+  }
+
+  #onOpen(workerId: string, peer: WorkerPeer, introduction: WorkerIntroduction): void {
+    if (!this.#isPresent(workerId, peer)) return
+    peer.grace?.cancel()
+    peer.grace = undefined
+    peer.isOpen = peer.hasLinked = true
+    peer.isGone = false
+    peer.examined = undefined
+    const { incarnation, hostProcess, credentials: session } = introduction
+    peer.process = { nodeId: workerId, incarnation, endpoint: peer.endpoint, hostProcess, session }
+    peer.backoff.reset()
+    this.#handler.onLinked(workerId, introduction)
+    if (!peer.isUnreachable) return
+    peer.isUnreachable = false
+    this.#handler.onUnreachable()
+  }
+
+  #onClose(workerId: string, peer: WorkerPeer, error: Error | undefined): void {
+    if (!this.#isPresent(workerId, peer)) return
+    const { platform, logger } = this.#options
+    logger.log('info', 'no link to a worker', { workerId, reason: error?.message })
+    peer.failure = error?.message
+    this.#unlink(workerId, peer)
+    // Report the failure of a worker with a port only after the verdict. A new leader then reserves no task
+    // for a dead worker.
+    if (peer.endpoint.port === 0) this.#handler.onConnectFailed(workerId)
+    else
+      void (peer.examined ??= this.#examine(workerId, peer)).then(() => {
+        if (this.#isPresent(workerId, peer)) this.#handler.onConnectFailed(workerId)
+      })
+    peer.reconnect = platform.clock.setTimer(peer.backoff.nextDelayMs(), () => this.#connect(workerId, peer))
+  }
+
+  #unlink(workerId: string, peer: WorkerPeer): void {
+    this.#options.leases?.withdraw(workerId)
+    if (!peer.isOpen) return
+    peer.isOpen = false
+    this.#handler.onUnlinked(workerId)
+    this.#startGrace(workerId, peer)
+  }
+
+  async #examine(workerId: string, peer: WorkerPeer): Promise<void> {
+    const { deathWatch } = this.#options
+    const { process, endpoint } = peer
+    if (process === undefined) return
+    const verdict = await (endpoint.port === 0
+      ? deathWatch.examineByWitnesses(process)
+      : deathWatch.examine(process))
+    if (!this.#isPresent(workerId, peer) || peer.process !== process) return
+    if (verdict === 'dead') this.#forget(workerId, peer)
+    else if (verdict === 'suspected') this.#handler.onAbsent(workerId, true)
+  }
+
+  #startGrace(workerId: string, peer: WorkerPeer): void {
+    const { clock } = this.#options.platform
+    peer.unlinkedAtMs = clock.nowMs()
+    peer.grace = clock.setTimer(LINK_GRACE_MS, () => {
+      peer.isUnreachable = true
+      peer.grace = clock.setTimer(peer.patienceMs - LINK_GRACE_MS, () => this.#forget(workerId, peer))
+      peer.examined ??= this.#examine(workerId, peer)
+      // Give a worker of a hub more time for its first link. After a restart of the hub they return one by
+      // one, and the first must not take the recorded tasks of the others.
+      const isExpected = peer.endpoint.port === 0 && !peer.hasLinked
+      if (!peer.isGone && !isExpected) this.#handler.onAbsent(workerId, false)
+      this.#handler.onUnreachable()
+    })
+  }
+
+  /** Gives the worker's tasks to others. */
+  #forget(workerId: string, peer: WorkerPeer): void {
+    if (!peer.isGone) this.#handler.onGone(workerId)
+    peer.isGone = true
+  }
+
+  #isListed(workerId: string, peer: WorkerPeer): boolean {
+    return peer.isUnreachable || this.#options.leases?.holders.isSilent(workerId) === true
+  }
+}
+
+function addressed(message: LeaderMessage, workerId: string): LeaderMessage {
+  const at = workerId.indexOf('/')
+  return at < 0 ? message : { pool: workerId.slice(at + 1), ...message }
+}
+
+function reasonOf({ failure, endpoint, isOpen, hasLinked }: WorkerPeer): string {
+  if (isOpen) return 'it has gone silent'
+  if (endpoint.port !== 0) return failure ?? 'it does not answer'
+  return hasLinked ? 'its connection has ended' : 'it has not connected to this leader'
+}
