@@ -7,8 +7,31 @@ const LATCH = 'latch-'
 const NAMED = 'named-'
 
 /** The name of a new candidate, between its GUID and its sequence number. */
-export function candidateName(priority: number): string {
-  return priority === 0 ? LATCH : `p${priority}-${LATCH}`
+export function candidateName(priority: number, process?: CandidateProcess): string {
+  // A dash in the host name could look like one of the other marks.
+  const label = process && `${process.pid}@${process.host.replaceAll('-', '~').replace(/[^\w.~]/g, '_')}-`
+  return `${label ?? ''}${priority === 0 ? '' : `p${priority}-`}${LATCH}`
+}
+
+/** A candidate shows its process in its znode's name, because the data belongs to the user. */
+export interface CandidateProcess {
+  readonly host: string
+  readonly pid: number
+}
+
+export function processOf(name: string): CandidateProcess | undefined {
+  const [, pid, host] = /-(\d{1,10})@([\w.~]+)-/.exec(name) ?? []
+  return host === undefined ? undefined : { host: host.replaceAll('~', '-'), pid: Number(pid) }
+}
+
+/** Recognises the candidates of this library, and those of Apache Curator's `LeaderLatch`. */
+export function isCandidate(name: string): boolean {
+  return /-latch--?\d+$/.test(name) && !isKeptPlace(name)
+}
+
+/** Conclave itself elects the leader of each cluster, and the watcher of each shared service list. */
+export function isInternalElection(path: string): boolean {
+  return /^\/conclave\/[^/]+\/|\.lists\/[^/]+$/.test(path)
 }
 
 function priorityOf(name: string): number {

@@ -1,6 +1,6 @@
 import { checkDuration, type Data, type ZooKeeper } from '@conclave/client'
-import { checkOptions, orAborted, UsageError, type OptionNames } from '@conclave/core'
-import { candidateName, electionRule } from './election-rule.ts'
+import { checkOptions, orAborted, sendToAgent, UsageError, type OptionNames } from '@conclave/core'
+import { candidateName, electionRule, isInternalElection, type CandidateProcess } from './election-rule.ts'
 import { expel } from './expel.ts'
 import { handOver } from './hand-over.ts'
 import { lead, type LeadOptions } from './lead.ts'
@@ -58,6 +58,13 @@ export interface Leadership extends Lease {
   handOver(to: string, options?: WaitOptions): Promise<boolean>
 }
 
+/** The key of an option that users cannot pass. */
+export const PROCESS = Symbol('process')
+
+interface WithProcess {
+  readonly [PROCESS]?: CandidateProcess
+}
+
 const OPTIONS: OptionNames<LeaderElectionOptions> = {
   data: true,
   priority: true,
@@ -94,7 +101,8 @@ export class LeaderElection {
   #wakeUps = 0
 
   /** Sends no requests. */
-  constructor(zk: ZooKeeper, path: string, options: LeaderElectionOptions = {}) {
+  constructor(zk: ZooKeeper, path: string, options?: LeaderElectionOptions)
+  constructor(zk: ZooKeeper, path: string, options: LeaderElectionOptions & WithProcess = {}) {
     checkOptions('LeaderElection', options, OPTIONS)
     const { data = null, priority = 0, watch = 'predecessor', onPredecessor } = options
     if (!Number.isSafeInteger(priority) || priority < 0) {
@@ -105,7 +113,7 @@ export class LeaderElection {
     this.#queue = {
       what: `the leadership of ${path}`,
       path,
-      name: candidateName(priority),
+      name: candidateName(priority, options[PROCESS]),
       data,
       rule: electionRule(watch),
       takesOffice: true,
@@ -129,6 +137,7 @@ export class LeaderElection {
     checkOptions('campaign', options, WAIT_OPTIONS)
     const contender = new Contender(this.#zk, this.#queue)
     const lease = await contender.acquire(options)
+    if (!isInternalElection(this.#path)) reportToAgent(this.#path, lease)
     return Object.assign(lease, {
       handOver: (to: string, limits: WaitOptions = {}) =>
         handOver(this.#zk, { contender, lease }, to, limits),
@@ -203,4 +212,11 @@ export class LeaderElection {
     checkOptions('observeCandidates', options, SIGNAL_ONLY)
     return observeCandidates(this.#zk, this.#path, options.signal)
   }
+}
+
+/** A rolling restart replaces the leading copy last, so that the leader changes only once. */
+function reportToAgent(election: string, { signal }: Lease): void {
+  const report = (): void => sendToAgent({ type: 'leading', election, isLeading: !signal.aborted })
+  report()
+  signal.addEventListener('abort', report)
 }

@@ -1,6 +1,8 @@
 import { NoAuthError, NoNodeError, type ZooKeeper } from '@conclave/client'
 import { checkOptions, orAborted, UsageError, type OptionNames } from '@conclave/core'
 import { childPath, parentPath } from '@conclave/protocol'
+import { isCandidate, isInternalElection } from './election-rule.ts'
+import { readElections, type ElectionState } from './elections/read-election.ts'
 import { inOrder } from './queue/contenders.ts'
 import { isReader } from './read-write-lock.ts'
 import { holderPath, isTtlLock, readHolder, waitersAmong } from './ttl-locks/lock-znodes.ts'
@@ -99,7 +101,22 @@ export async function lockGraph(
   )
 }
 
-async function readGraph(zk: ZooKeeper, root: string, options: LockGraphOptions): Promise<LockGraph> {
+/** Like `lockGraph`, and lists the elections that the same walk passes. @internal */
+export async function locksAndElections(
+  zk: ZooKeeper,
+  root: string,
+): Promise<LockGraph & { readonly elections: readonly ElectionState[] }> {
+  const paths: string[] = []
+  const graph = await readGraph(zk, root, {}, path => paths.push(path))
+  return { ...graph, elections: await readElections(zk, paths) }
+}
+
+async function readGraph(
+  zk: ZooKeeper,
+  root: string,
+  options: LockGraphOptions,
+  onElection?: (path: string) => void,
+): Promise<LockGraph> {
   const { signal, maxZnodes, skip, maxContenders = Infinity } = options
   const found = new Map<string, LockState>()
   const hidden: string[] = []
@@ -112,6 +129,7 @@ async function readGraph(zk: ZooKeeper, root: string, options: LockGraphOptions)
     onHidden: path => hidden.push(path),
   })
   for await (const { path, children } of walk) {
+    if (children.some(isCandidate) && !isInternalElection(path)) onElection?.(path)
     const names = inOrder(children.filter(name => CONTENDER_NAME.test(name)))
     if (names.length === 0 && !isTtlLock(path)) continue
     try {

@@ -16,6 +16,7 @@ import { lend } from '../lend.ts'
 import { limited, type WaitOptions } from '../wait.ts'
 import { InvalidConfigError, StaleConfigError } from './config-errors.ts'
 import { ConfigHistory } from './config-history.ts'
+import { RejectionRecord } from './config-rejections.ts'
 import { readState } from './config-state.ts'
 import type { ConfigVersion } from './config-version.ts'
 import { LocalCopy } from './local-copy.ts'
@@ -56,6 +57,7 @@ export class ConfigWatch<T> {
   readonly #zk: ZooKeeper
   readonly #path: string
   readonly #validate: Validate<T>
+  readonly #rejection: RejectionRecord
   readonly #lifecycle = new Lifecycle('the watch of a configuration')
   readonly #events = new TypedEmitter<ConfigWatchEvents<T>>()
   readonly #closing = new AbortController()
@@ -70,6 +72,7 @@ export class ConfigWatch<T> {
     this.#zk = zk
     this.#path = path
     this.#validate = validate
+    this.#rejection = new RejectionRecord(zk, path)
     // Avoid an unhandled rejection if nobody calls `start`.
     this.#known.promise.catch(() => {})
   }
@@ -122,7 +125,7 @@ export class ConfigWatch<T> {
     return this.#lifecycle.close(() => {
       this.#closing.abort()
       this.#known.reject(new ClosedError(`the watch of ${this.#path}`))
-      return this.#following
+      return this.#following.finally(() => this.#rejection.withdraw())
     })
   }
 
@@ -157,9 +160,11 @@ export class ConfigWatch<T> {
   async #accept(stored: ConfigVersion | null): Promise<void> {
     try {
       this.#publish(stored && (await this.#validate(stored)))
+      this.#rejection.withdraw()
     } catch (error) {
       if (!(error instanceof InvalidConfigError)) throw error
       if (this.#current === undefined) await this.#useOldVersion()
+      if (stored !== null && this.#current !== undefined) void this.#rejection.publish(stored, error)
       this.#report(error)
       return this.#known.reject(error)
     }

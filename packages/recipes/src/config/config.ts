@@ -55,10 +55,11 @@ export let updateConfigInput: (
  * Suspended: reads and writes wait for the next connection. If the reply to a write is lost, the writer looks for its write
  * before it repeats it. `watch` keeps the last valid value.
  *
- * Session lost: nothing ends, because no znode belongs to a session.
+ * Session lost: nothing ends. A watch that rejects the stored version records that again in the next session.
  *
  * Znodes: `/config/<name>` contains the plain JSON value, so every ZooKeeper client can read and write it.
  * `/config-history/config/<name>` contains the author of the last write, and has one child for each version.
+ * `/config-rejections` has an ephemeral record for each watch that rejects the stored version.
  *
  * @example
  * const limits = new Config<{ maxUsers: number }>(zk, 'app/limits')
