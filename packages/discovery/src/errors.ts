@@ -17,3 +17,20 @@ export class RegistryFullError extends ConclaveError {
     super(message, { code: 'REGISTRY_FULL', retryable: true })
   }
 }
+
+/** Marks a 503 response whose request was not processed, so that `fetchLeader` may repeat even a POST. */
+export const NOT_LEADER_HEADER = 'conclave-not-leader'
+
+/**
+ * `Service.asLeader` has not called its function, because this process does not lead. Answer the request with `statusCode` and
+ * `headers`. The default error handlers of Fastify and Express do that.
+ */
+export class NotLeaderError extends ConclaveError {
+  override readonly name = 'NotLeaderError'
+  readonly statusCode = 503
+  readonly headers: Readonly<Record<string, string>> = { [NOT_LEADER_HEADER]: 'true' }
+
+  constructor(serviceName: string) {
+    super(`this process is not the leader of ${serviceName}`, { code: 'NOT_LEADER', retryable: true })
+  }
+}

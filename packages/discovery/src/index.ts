@@ -14,7 +14,7 @@ export type {
   Maintenance,
 } from './durable/durable-description.ts'
 export * from './durable/durable-registry.ts'
-export * from './errors.ts'
+export { NotLeaderError, RegistryFullError, ServiceUnavailableError } from './errors.ts'
 export {
   factsFromConsul,
   factsIn,
@@ -28,8 +28,13 @@ export type { HealthCheck, HealthCheckPlatform, HealthResult } from './health/he
 export type { HealthThresholds } from './health/health-machine.ts'
 export { HealthMonitor, type Health, type HealthOptions } from './health/health-monitor.ts'
 export type { ClosableServer, RegisterOptions } from './leave-on-close.ts'
-export type { ServiceRequestInit } from './provider/service-fetch.ts'
-export * from './provider/service-provider.ts'
+export type { InstanceResponse } from './provider/service-fetch.ts'
+export {
+  ServiceProvider,
+  type PickOptions,
+  type ServiceProviderOptions,
+} from './provider/service-provider.ts'
+export type { ServiceRequestInit } from './provider/service-request.ts'
 export {
   consistentHash,
   randomly,
@@ -50,5 +55,7 @@ export {
   type ServiceInstance,
   type ServiceStatus,
 } from './service-instance.ts'
-export * from './service-registry.ts'
+export { registryWithoutProviders, ServiceRegistry, type ServiceRegistryOptions } from './service-registry.ts'
+export type * from './service/service.ts'
+export { ServiceTable } from './service/service-table.ts'
 export { instanceFormatOf, isSpringPayload, type InstanceFormat } from './spring-record.ts'

@@ -27,7 +27,7 @@ export interface RegisterOptions extends WaitOptions {
 }
 
 /** With `onlyLeaderWatches`, the news can take half a second. */
-const NOTICE_MS = 1_000
+export const NOTICE_MS = 1_000
 
 /** A closed HTTP server keeps a connection open for seconds after its last response. */
 const SWEEP_MS = 50

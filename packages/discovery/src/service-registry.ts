@@ -23,7 +23,7 @@ export interface ServiceRegistryOptions {
 
 const CACHE_OPTIONS: OptionNames<ServiceCacheOptions> = { onlyLeaderWatches: true }
 
-const PROVIDER_OPTIONS: OptionNames<ServiceProviderOptions> = {
+export const PROVIDER_OPTIONS: OptionNames<ServiceProviderOptions> = {
   strategy: true,
   tags: true,
   keepLostMs: true,
@@ -101,8 +101,11 @@ export class ServiceRegistry {
       {
         ...options,
         platform,
+        // These two options together ask for no watch that each departure triggers.
         service:
-          options.keepLostMs === 0 ? undefined : new NodeCache(this.#zk, this.#servicePath(serviceName)),
+          options.keepLostMs === 0 && options.onlyLeaderWatches === true
+            ? undefined
+            : new NodeCache(this.#zk, this.#servicePath(serviceName)),
       },
     )
   }

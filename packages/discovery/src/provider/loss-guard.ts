@@ -29,7 +29,7 @@ export class LossGuard {
 
   removed(instance: ServiceInstance, nowMs: number): void {
     this.#forgetOld(nowMs)
-    if (this.#departures.has(departureOf(instance))) return
+    if (this.hasDeparted(instance)) return
     // An instance in maintenance gets no requests, so its removal does not count as a loss.
     if (this.#keepMs > 0 && instance.status === 'up') this.#lost.set(instance.id, { instance, atMs: nowMs })
   }
@@ -38,8 +38,12 @@ export class LossGuard {
   departed(departures: readonly unknown[]): void {
     this.#departures = new Set(departures)
     for (const [id, { instance }] of this.#lost) {
-      if (this.#departures.has(departureOf(instance))) this.#lost.delete(id)
+      if (this.hasDeparted(instance)) this.#lost.delete(id)
     }
+  }
+
+  hasDeparted(instance: ServiceInstance): boolean {
+    return this.#departures.has(departureOf(instance))
   }
 
   /** The present instances, and also the lost ones while almost all are lost. */

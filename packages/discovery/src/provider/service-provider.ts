@@ -13,7 +13,8 @@ import { borrowedCache, type InstanceList } from '../deprecated.ts'
 import type { ServiceInstance } from '../service-instance.ts'
 import { FailureMemory } from './failure-memory.ts'
 import { LossGuard } from './loss-guard.ts'
-import { fetchFromService, type ServiceRequestInit } from './service-fetch.ts'
+import { fetchFromService, type RequestContext } from './service-fetch.ts'
+import { ServiceRequest, type ServiceRequestInit } from './service-request.ts'
 import { applyStrategy, roundRobin, trust, type ProviderStrategy } from './strategies.ts'
 
 export interface ServiceProviderOptions extends ServiceCacheOptions {
@@ -46,6 +47,9 @@ type OptionsWithPlatform = ServiceProviderOptions & {
 type Parts = [serviceName: string, cache: Cache, options: OptionsWithPlatform]
 
 const PICK_OPTIONS: OptionNames<PickOptions> = { key: true, except: true }
+
+/** Lets a `Service` send its own requests through a provider. */
+export let requestContextOf: (provider: ServiceProvider) => RequestContext
 
 /**
  * Chooses instances of a service.
@@ -128,13 +132,15 @@ export class ServiceProvider {
     return this.#offered.map(instance => this.#lend(instance))
   }
 
+  get #known(): readonly ServiceInstance[] {
+    const listed = this.#cache instanceof ServiceCache ? originalInstances(this.#cache) : this.#cache.current
+    return this.#guard.guard(listed, this.#nowMs())
+  }
+
   get #offered(): readonly ServiceInstance[] {
-    return this.#guard
-      .guard(
-        this.#cache instanceof ServiceCache ? originalInstances(this.#cache) : this.#cache.current,
-        this.#nowMs(),
-      )
-      .filter(({ status, tags }) => status === 'up' && this.#tags.every(tag => tags.includes(tag)))
+    return this.#known.filter(
+      ({ status, tags }) => status === 'up' && this.#tags.every(tag => tags.includes(tag)),
+    )
   }
 
   /** Chooses an instance, or `undefined` if there is none. */
@@ -164,12 +170,21 @@ export class ServiceProvider {
   /**
    * Sends an HTTP request to an instance, like the `fetch` of Node.js. If the instance cannot be reached, the
    * next one gets the request. If it fails later, or answers with status 502, 503 or 504, another instance
-   * gets only requests that are idempotent. Rejects with `ServiceUnavailableError` if no instance answers.
+   * gets only requests that are idempotent. Those also move to another instance if the session of the first expires.
+   * Rejects with `ServiceUnavailableError` if no instance answers.
    */
-  fetch(path: string, init: ServiceRequestInit = {}): Promise<Response> {
-    const { clock } = this.#platform
-    const context = { serviceName: this.#serviceName, provider: this, clock, fetch: this.#fetch }
-    return fetchFromService(context, path, init)
+  async fetch(path: string, init: ServiceRequestInit = {}): Promise<Response> {
+    const transport = { clock: this.#platform.clock, fetch: this.#fetch }
+    return fetchFromService(requestContextOf(this), new ServiceRequest(transport, path, init))
+  }
+
+  static {
+    requestContextOf = provider => ({
+      serviceName: provider.#serviceName,
+      provider,
+      isLost: instance =>
+        !provider.#guard.hasDeparted(instance) && !provider.#known.some(({ id }) => id === instance.id),
+    })
   }
 
   /** The instances of a borrowed list belong to the caller. */

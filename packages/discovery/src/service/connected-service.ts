@@ -1,0 +1,183 @@
+import type { Server } from 'node:net'
+import { checkDuration, type ZooKeeper } from '@conclave/client'
+import {
+  checkOptions,
+  ClosedError,
+  orAborted,
+  TimeoutError,
+  UsageError,
+  type OptionNames,
+} from '@conclave/core'
+import { baseName, parentPath } from '@conclave/protocol'
+import { RECIPE_ROOTS, type Leadership } from '@conclave/recipes'
+import { NOTICE_MS } from '../leave-on-close.ts'
+import {
+  fetchFromAll,
+  fetchFromService,
+  type InstanceResponse,
+  type RequestContext,
+} from '../provider/service-fetch.ts'
+import { requestContextOf } from '../provider/service-provider.ts'
+import { ServiceRequest } from '../provider/service-request.ts'
+import type { Registration } from '../registration.ts'
+import { PROVIDER_OPTIONS, ServiceRegistry } from '../service-registry.ts'
+import { DrainingServer } from './draining-server.ts'
+import { LeaderRoute } from './leader-route.ts'
+import { addressOfServer } from './server-address.ts'
+import { ServiceLeader, type Candidacy } from './service-leader.ts'
+import type {
+  Service,
+  ServiceFetchInit,
+  ServiceLeadOptions,
+  ServiceOptions,
+  ServiceRegisterOptions,
+} from './service.ts'
+
+/** Covers the failover after a freeze, which takes a session timeout. */
+const FETCH_TIMEOUT_MS = 30_000
+
+const OPTIONS: OptionNames<ServiceOptions> = { ...PROVIDER_OPTIONS, format: true }
+
+const REGISTER_OPTIONS: OptionNames<ServiceRegisterOptions> = {
+  id: true,
+  address: true,
+  port: true,
+  sslPort: true,
+  payload: true,
+  tags: true,
+  zone: true,
+  weight: true,
+  health: true,
+  status: true,
+  noticeMs: true,
+  signal: true,
+  timeoutMs: true,
+}
+
+/** See `Service`. Each part starts at its first use, and ends with the client. */
+export class ConnectedService implements Service {
+  readonly name: string
+  readonly #zk: ZooKeeper
+  readonly #options: Omit<ServiceOptions, 'format'>
+  readonly #registry: ServiceRegistry
+  readonly #leader: ServiceLeader
+  readonly #route: LeaderRoute
+  #provider: Promise<RequestContext> | undefined
+  #candidacy: Candidacy | undefined
+
+  constructor(zk: ZooKeeper, path: string, options: ServiceOptions = {}) {
+    checkOptions('service', options, OPTIONS)
+    const { format, ...providerOptions } = options
+    const basePath = parentPath(path)
+    this.name = baseName(path)
+    const election = RECIPE_ROOTS.election + (basePath === RECIPE_ROOTS.service ? `/${this.name}` : path)
+    this.#zk = zk
+    this.#options = providerOptions
+    this.#registry = new ServiceRegistry(zk, basePath, { format })
+    this.#leader = new ServiceLeader(zk, election, this.name)
+    this.#route = new LeaderRoute(zk, election, this.name)
+  }
+
+  async register<Payload = null>(
+    server: Server,
+    options: ServiceRegisterOptions<Payload> = {},
+  ): Promise<Registration<Payload>> {
+    checkOptions('register', options, REGISTER_OPTIONS)
+    const { noticeMs = NOTICE_MS, signal, timeoutMs, ...description } = options
+    const draining = DrainingServer.of(this.#zk, server)
+    const address = await addressOfServer(this.#zk, server, description)
+    const registration = await this.#registry.register<Payload>(
+      { ...description, ...address, serviceName: this.name },
+      { server: draining, noticeMs, signal, timeoutMs },
+    )
+    this.#candidacy = { address: registration.instance, noticeMs }
+    return registration
+  }
+
+  fetch(path: string, init?: ServiceFetchInit): Promise<Response> {
+    return this.#send(path, init, async request => fetchFromService(await this.#instances(request), request))
+  }
+
+  fetchAll(path: string, init?: ServiceFetchInit): Promise<InstanceResponse[]> {
+    return this.#send(path, init, async request => {
+      refuseStream('fetchAll', request)
+      return fetchFromAll(await this.#instances(request), request)
+    })
+  }
+
+  fetchLeader(path: string, init?: ServiceFetchInit): Promise<Response> {
+    return this.#send(path, init, request => {
+      refuseStream('fetchLeader', request)
+      return this.#route.fetch(request)
+    })
+  }
+
+  async lead(
+    work: (leadership: Leadership) => unknown = () => {},
+    options: ServiceLeadOptions = {},
+  ): Promise<void> {
+    if (typeof work !== 'function')
+      throw new UsageError('lead takes a function first: write lead(undefined, options) to pass only options')
+    checkOptions('lead', options, { signal: true, drainTimeoutMs: true })
+    checkDuration('drainTimeoutMs', options.drainTimeoutMs)
+    if (this.#candidacy === undefined)
+      throw new UsageError(
+        `await register before lead, because the callers of ${this.name} need its leader's address`,
+      )
+    await this.#leader.lead(this.#candidacy, work, options)
+  }
+
+  asLeader<Result>(work: (leadership: Leadership) => Result | Promise<Result>): Promise<Result> {
+    return this.#leader.admit(work)
+  }
+
+  /** The deadline ends with this call, so it never cuts a response body. */
+  async #send<Result>(
+    path: string,
+    given: ServiceFetchInit = {},
+    send: (request: ServiceRequest) => Promise<Result>,
+  ): Promise<Result> {
+    const { timeoutMs = FETCH_TIMEOUT_MS, ...init } = given
+    checkDuration('timeoutMs', timeoutMs)
+    checkDuration('attemptTimeoutMs', init.attemptTimeoutMs)
+    if (this.#zk.state === 'closed') throw new ClosedError(`the connection of the service ${this.name}`)
+    const { clock } = this.#zk.platform
+    const deadline = new AbortController()
+    const request = new ServiceRequest(
+      { clock, fetch: this.#options.fetch ?? fetch },
+      path,
+      init,
+      deadline.signal,
+    )
+    const timer = clock.setTimer(timeoutMs, () => {
+      const outcome = request.deliveries === 0 ? 'not-applied' : 'unknown'
+      deadline.abort(new TimeoutError(`the request to ${this.name}`, timeoutMs, outcome))
+    })
+    try {
+      return await send(request)
+    } finally {
+      timer.cancel()
+    }
+  }
+
+  #instances({ signal }: ServiceRequest): Promise<RequestContext> {
+    this.#provider ??= this.#startProvider().catch((error: unknown) => {
+      this.#provider = undefined
+      throw error
+    })
+    return orAborted(this.#provider, signal)
+  }
+
+  async #startProvider(): Promise<RequestContext> {
+    const provider = this.#registry.provider(this.name, this.#options)
+    await provider.start()
+    return requestContextOf(provider)
+  }
+}
+
+function refuseStream(call: string, { isStream }: ServiceRequest): void {
+  if (isStream)
+    throw new UsageError(
+      `${call} may send its body several times, so pass a string or a buffer instead of a stream`,
+    )
+}
