@@ -19,6 +19,7 @@ export type { RestoreInfo, RestoreOptions } from './operations/backup/restore.ts
 export * from './calls/call-errors.ts'
 export * from './base/tasks/overloaded-error.ts'
 export type { CallOptions } from './calls/call-options.ts'
+export type { ClusterConnection } from './connect/cluster-connection.ts'
 export type { Cluster, SubmitOptions } from './connect/cluster.ts'
 export { connectCluster, type ConnectClusterOptions } from './node/connect-cluster.ts'
 export type { SingleCopies } from './storage/values/single-copies.ts'

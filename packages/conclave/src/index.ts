@@ -26,6 +26,7 @@ export {
   CallLostError,
   type CallOptions,
   type Cluster,
+  type ClusterConnection,
   type ClusterNode,
   type ClusterOptions,
   type ClusterStatus,
@@ -116,8 +117,10 @@ export {
 } from '@conclave/core'
 export {
   httpCheck,
+  NotLeaderError,
   reachableAddress,
   Registration,
+  type Service,
   type ServiceDescription,
   type ServiceInstance,
   ServiceProvider,

@@ -1,5 +1,6 @@
 // What applications do, and what they must see on each route.
 
+import { createServer } from 'node:http'
 import { aborted } from 'node:util'
 import { Config, Counter, GroupMembership, LeaderElection, Lock, TtlLocks, type Cluster } from 'conclave'
 import { answerOf } from './answer.ts'
@@ -259,6 +260,33 @@ export const STORIES: readonly Story[] = [
       )
     },
     [null, undefined, false, true],
+  ],
+  [
+    'a closing service answers its open request, which adds a task, and the next instance leads',
+    async ({ route }) => {
+      const start = async (name: string) => {
+        const cluster = await route.connect()
+        const shop = cluster.service('shop')
+        const answer = async () => {
+          void cluster.close()
+          const task = await cluster.lock('cart').withLock(() => served(cluster).add('echo', name))
+          return task.result()
+        }
+        const server = createServer((_request, response) => {
+          shop.asLeader(answer).then(
+            text => response.end(text),
+            error => response.writeHead(503, error.headers).end(error.message),
+          )
+        })
+        await shop.register(server.listen(0, '127.0.0.1'))
+        void shop.lead()
+      }
+      await Promise.all([start('a'), start('b')])
+      const shop = (await route.connect()).service('shop')
+      const ask = async () => (await shop.fetchLeader('/', { method: 'POST' })).text()
+      return [await ask(), await ask()].sort()
+    },
+    ['a', 'b'],
   ],
   [
     'the other recipes share their state',

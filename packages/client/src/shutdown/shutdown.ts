@@ -10,7 +10,7 @@ import {
 } from '@conclave/core'
 
 /**
- * - `leave`: instances leave their registries, and providers get the time to notice it.
+ * - `leave`: instances leave their registries, the leaders of services resign, and callers get the time to notice it.
  * - `finish`: servers answer their last requests.
  * - `handOver`: the functions that hold a right return.
  * - `end`: so do the functions that have got a right during the hand-over. No further function begins.
@@ -38,6 +38,7 @@ export class Shutdown {
   readonly settings: Settings
   readonly #actions = new Map<Action, Step>()
   readonly #runs = new Map<Step, Promise<unknown>>()
+  readonly #abandoned = deferred()
   #endsProcess = false
 
   constructor(platform: object, settings: Settings) {
@@ -85,8 +86,13 @@ export class Shutdown {
           step,
           Promise.resolve().then(() => this.#run(step)),
         )
-      await this.#runs.get(step)
+      await Promise.race([this.#runs.get(step), this.#abandoned.promise])
     }
+  }
+
+  /** The overall deadline has passed. The remaining steps still start their actions, but wait for none. */
+  abandon(): void {
+    this.#abandoned.resolve()
   }
 
   /** Waits for the user's code for at most `drainTimeoutMs`. Logs a failure, because the shutdown must go on. */
@@ -95,7 +101,7 @@ export class Shutdown {
     const late = deferred()
     const timer = clock.setTimer(drainTimeoutMs, () => late.reject(new TimeoutError(what, drainTimeoutMs)))
     try {
-      await Promise.race([work(), late.promise])
+      await Promise.race([work(), late.promise, this.#abandoned.promise])
     } catch (error) {
       logger.log('warn', `the client closes without ${what}`, { reason: messageOf(error) })
     } finally {

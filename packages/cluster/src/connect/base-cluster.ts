@@ -1,5 +1,16 @@
 import type { ZooKeeper } from '@conclave/client'
 import { Lifecycle } from '@conclave/core'
+import { ServiceTable, type Service, type ServiceOptions } from '@conclave/discovery'
+import {
+  ApplicationElection,
+  Config,
+  Lock,
+  recipePath,
+  type ConfigOptions,
+  type LeaderElection,
+  type LeaderElectionOptions,
+  type LockOptions,
+} from '@conclave/recipes'
 import { resolveCall, type CallOptions } from '../calls/call-options.ts'
 import type { CallRequest } from '../calls/caller.ts'
 import { DurableCalls } from '../calls/durable-call.ts'
@@ -22,6 +33,7 @@ import type { TaskInput, TaskName, TaskOutput } from '../base/tasks/task.ts'
 import { checkByRules, SIGNAL, UNCHECKED, type Rules } from '../base/tasks/option-rules.ts'
 import { decodeValue, type ValueEncoding } from '../base/tasks/value-encoding.ts'
 import type { SubmitOptions } from './cluster.ts'
+import { ConnectionShutdown, type ShutdownOptions } from './connection-shutdown.ts'
 import { checkTaskName } from '../base/tasks/task-names.ts'
 import { JobNotFoundError } from '../jobs/result-reader.ts'
 
@@ -37,8 +49,15 @@ const SUBMIT_RULES: Rules<SubmitOptions> = {
 export interface ConnectionWorkers {
   readonly work: StartWorker
   readonly isUsed: boolean
-  /** Calls `disconnect` when all workers have closed. */
-  close(options: CloseWorkerOptions | boolean, disconnect: () => Promise<void>): Promise<void>
+  /** Throws `UsageError` before anything closes. */
+  close(options: CloseWorkerOptions | boolean, steps: ClosingSteps): Promise<void>
+}
+
+/** What a connection does while its workers close. */
+export interface ClosingSteps {
+  /** Runs after the last task, while the workers' node may still lead. */
+  readonly afterTasks?: () => Promise<void> | undefined
+  readonly disconnect?: () => Promise<void>
 }
 
 /** The part of a `Cluster` that is the same on the servers and through a hub. */
@@ -49,7 +68,15 @@ export abstract class BaseCluster<Tasks> {
   readonly #queues: QueueConnection
   readonly #workers: ConnectionWorkers
   readonly #durableCalls: DurableCalls
+  readonly #services: ServiceTable
   readonly #lifecycle: Lifecycle
+  /** A node's cluster has none, because the node owns the session. */
+  #shutdown: ConnectionShutdown | undefined
+
+  /** Makes `close` shut down everything that uses the cluster's session. */
+  static ownSession<Tasks>(cluster: BaseCluster<Tasks>, options: ShutdownOptions): void {
+    cluster.#shutdown = new ConnectionShutdown(cluster, options)
+  }
 
   constructor(queues: QueueConnection, workers: ConnectionWorkers) {
     this.zk = queues.source.zk
@@ -57,6 +84,7 @@ export abstract class BaseCluster<Tasks> {
     this.#queues = queues
     this.#workers = workers
     this.#durableCalls = new DurableCalls(queues)
+    this.#services = new ServiceTable(this.zk)
     this.#lifecycle = new Lifecycle(`the connection to cluster ${queues.source.layout.cluster}`)
     this.#lifecycle.start()
   }
@@ -130,14 +158,33 @@ export abstract class BaseCluster<Tasks> {
     return new TaskHandle(this.#queues, reference)
   }
 
+  lock(name: string, options?: LockOptions): Lock {
+    return new Lock(this.zk, recipePath('lock', name), options)
+  }
+
+  election(name: string, options?: LeaderElectionOptions): LeaderElection {
+    return new ApplicationElection(this.zk, recipePath('election', name), options)
+  }
+
+  config<Value, Input>(name: string, options?: ConfigOptions<Value, Input>): Config<Value, Input> {
+    return new Config(this.zk, recipePath('configuration', name), options)
+  }
+
+  service(name: string, options?: ServiceOptions): Service {
+    return this.#services.get(name, options)
+  }
+
   unusedOwners(owners: readonly string[]): Promise<readonly string[]> {
     return this.#queues.unusedOwners(owners)
   }
 
   async close(options: CloseWorkerOptions | boolean = {}): Promise<void> {
     const disconnect = (): Promise<void> => this.#lifecycle.close(() => this.disconnect(this.#queues.close()))
-    // The last handlers may still need the connection.
-    return this.#workers.isUsed ? this.#workers.close(options, disconnect) : disconnect()
+    const steps = { afterTasks: () => this.#shutdown?.finish(), disconnect }
+    const closing = this.#workers.isUsed ? this.#workers.close(options, steps) : undefined
+    const hasRecipes = this.#shutdown?.start() ?? false
+    // Without workers the options mean nothing, but a worker that starts during the drain must be refused.
+    return closing ?? (hasRecipes ? this.#workers.close({}, steps) : disconnect())
   }
 
   [Symbol.asyncDispose](): Promise<void> {

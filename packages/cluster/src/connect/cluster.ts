@@ -147,8 +147,9 @@ export interface Cluster<Tasks = AnyTaskModule> {
   /** Follows the nodes and jobs, with live figures from each node. Close the observer after use. */
   observe(): Promise<ClusterObserver>
   /**
-   * Closes the workers first. Their running tasks have `timeoutMs` to finish, by default 10,000. Then they return to their
-   * queues or fail, as with `QueueWorker.close`.
+   * Shuts down gracefully. Instances leave the registry, while running tasks and HTTP requests finish. Then leaders and lock
+   * holders stop, and the queues close last. Running tasks have `timeoutMs` to finish, by default the `drainTimeoutMs` of
+   * `connectCluster`. Then they return to their queues or fail, as with `QueueWorker.close`.
    */
   close(options?: CloseWorkerOptions | boolean): Promise<void>
   [Symbol.asyncDispose](): Promise<void>

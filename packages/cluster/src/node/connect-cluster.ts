@@ -1,7 +1,13 @@
 import { isHubUrl } from '@conclave/client'
 import { checkOptions, isRecord, UsageError } from '@conclave/core'
-import type { Cluster } from '../connect/cluster.ts'
-import { resolveConnection, type ClusterOptions } from '../connect/options.ts'
+import { BaseCluster } from '../connect/base-cluster.ts'
+import type { ClusterConnection } from '../connect/cluster-connection.ts'
+import {
+  checkShutdownOptions,
+  SHUTDOWN_OPTIONS,
+  type ShutdownOptions,
+} from '../connect/connection-shutdown.ts'
+import { resolveConnection, type ClusterOptions, type ResolvedConnection } from '../connect/options.ts'
 import { warnOfUnused } from '../connect/unused-options.ts'
 import { HubCluster } from '../hub/application/hub-cluster.ts'
 import { HubConnection } from '../hub/application/hub-connection.ts'
@@ -11,7 +17,7 @@ import { HandlerWorkers } from './handlers/handler-workers.ts'
 import { loadAndStartNode } from './join-cluster.ts'
 
 /** The options of `connectCluster`. */
-export interface ConnectClusterOptions extends ClusterOptions {
+export interface ConnectClusterOptions extends ClusterOptions, ShutdownOptions {
   /**
    * Whether this process can lead without a worker, so that queues can be read and changed while no worker runs. Other processes
    * must reach its port, which an object can choose. A hub needs none of this. Default: with `embedded:`, the process leads
@@ -23,19 +29,29 @@ export interface ConnectClusterOptions extends ClusterOptions {
 /** Connects to a cluster. The process becomes a node only with `lead`, or its first `queue.work`. Nothing is written until it is needed. */
 export async function connectCluster<Tasks = AnyTaskModule>(
   options: ConnectClusterOptions,
-): Promise<Cluster<Tasks>> {
-  const resolved = resolveConnection(options, ['lead'])
-  const { lead } = options
+): Promise<ClusterConnection<Tasks>> {
+  const resolved = resolveConnection(options, ['lead', ...SHUTDOWN_OPTIONS])
+  const { lead, drainTimeoutMs } = options
   if (isRecord(lead)) checkOptions('lead', lead, { host: true, advertisedHost: true, port: true })
   else if (lead !== undefined && typeof lead !== 'boolean')
     throw new UsageError('lead must be true, false or an object such as { port: 7000 }')
+  checkShutdownOptions(options)
   warnOfUnused(options, resolved)
+  const cluster = await open<Tasks>({ ...resolved, session: { ...resolved.session, drainTimeoutMs } }, lead)
+  BaseCluster.ownSession(cluster, options)
+  return cluster
+}
+
+async function open<Tasks>(
+  resolved: ResolvedConnection,
+  lead: ConnectClusterOptions['lead'],
+): Promise<BaseCluster<Tasks> & ClusterConnection<Tasks>> {
   if (isHubUrl(resolved.connect)) {
     const hub = await HubConnection.open(resolved)
-    return new HubCluster(hub, new HandlerWorkers(resolved, node => loadAndStartNode(node, hub)), () =>
+    return new HubCluster<Tasks>(hub, new HandlerWorkers(resolved, node => loadAndStartNode(node, hub)), () =>
       hub.close(),
     )
   }
   // The application of a hub starts faster without the stored formats.
-  return (await import('./connect-to-servers.ts')).connectToServers(resolved, lead)
+  return (await import('./connect-to-servers.ts')).connectToServers<Tasks>(resolved, lead)
 }

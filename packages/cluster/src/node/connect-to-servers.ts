@@ -1,6 +1,5 @@
 import { ZooKeeper } from '@conclave/client'
 import { orAborted } from '@conclave/core'
-import type { Cluster } from '../connect/cluster.ts'
 import { ConnectedCluster } from '../connect/connected-cluster.ts'
 import type { ResolvedConnection } from '../connect/options.ts'
 import { checkClusterFormat } from '../base/znodes/access.ts'
@@ -13,7 +12,7 @@ import { SpareLeader } from './spare-leader.ts'
 export async function connectToServers<Tasks>(
   resolved: ResolvedConnection,
   lead?: boolean | NodeSettings,
-): Promise<Cluster<Tasks>> {
+): Promise<ConnectedCluster<Tasks>> {
   const zk = await ZooKeeper.connect(resolved.connect, resolved.session)
   const workers = new HandlerWorkers(resolved, loadAndStartNode)
   // Only the servers of `embedded:` have a `storeFolder`. All their processes share a machine, so each can reach this one.

@@ -1,5 +1,5 @@
 import { abortAfter, type Endpoint } from '@conclave/core'
-import type { Cluster } from '../connect/cluster.ts'
+import type { ClusterConnection } from '../connect/cluster-connection.ts'
 import { HubCluster } from '../hub/application/hub-cluster.ts'
 import { HubConnection } from '../hub/application/hub-connection.ts'
 import { hubChildJobs } from '../hub/application/hub-job.ts'
@@ -35,7 +35,7 @@ export function startHubNode<Tasks>(
 class HubMembership<Tasks> implements Membership<Tasks> {
   readonly role = 'worker'
   readonly watchdog: Watchdog | undefined
-  cluster: Cluster<Tasks> | undefined
+  cluster: ClusterConnection<Tasks> | undefined
   readonly #home: MemberHome
   readonly #isShared: boolean
   readonly #lease: WorkerLease

@@ -19,7 +19,7 @@ import {
 import type { ServiceDescription } from '@conclave/discovery'
 import { limited } from '@conclave/recipes'
 import { agentChannel, tellAgent } from '../agent/agent-channel.ts'
-import type { Cluster } from '../connect/cluster.ts'
+import type { ClusterConnection } from '../connect/cluster-connection.ts'
 import { WORKERS_SERVICE } from '../base/znodes/layout.ts'
 import type { ClusterNode, RoleChange } from './worker/cluster-node.ts'
 import { partitionerOf } from '../partitions/node-partitions.ts'
@@ -148,7 +148,7 @@ export class MemberNode<Tasks, Kind extends Membership<Tasks>> implements Cluste
     return this.#zk!
   }
 
-  get cluster(): Cluster<Tasks> {
+  get cluster(): ClusterConnection<Tasks> {
     return this.membership.cluster!
   }
 

@@ -133,7 +133,7 @@ export async function joinCluster<Tasks = cluster.AnyTaskModule>(
  */
 export async function connectCluster<Tasks = cluster.AnyTaskModule>(
   options: WithAnyLogger<WithDefaultConnect<cluster.ConnectClusterOptions>> = {},
-): Promise<cluster.Cluster<Tasks>> {
+): Promise<cluster.ClusterConnection<Tasks>> {
   const connect = resolveTarget(options.connect)
   return cluster.connectCluster<Tasks>({
     cron,

@@ -25,6 +25,7 @@ export {
   checkBackup,
   type CloseWorkerOptions,
   type Cluster,
+  type ClusterConnection,
   clusterNames,
   type ClusterNode,
   ClusterObserver,

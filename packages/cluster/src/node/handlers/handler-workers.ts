@@ -1,5 +1,6 @@
 import { isHubUrl } from '@conclave/client'
 import { ClosedError, onNextTurn, silentLogger } from '@conclave/core'
+import type { ClosingSteps } from '../../connect/base-cluster.ts'
 import type { ResolvedConnection } from '../../connect/options.ts'
 import { warnOfUnused } from '../../connect/unused-options.ts'
 import { checkRuntime } from '../../base/link/runtime.ts'
@@ -90,8 +91,9 @@ export class HandlerWorkers {
     await (this.#node ??= this.#start(settings)).started
   }
 
-  async close(options: CloseWorkerOptions | boolean, disconnect?: () => Promise<void>): Promise<void> {
-    const closing = this.#close(closeTimeoutOf(options) ?? DRAIN_TIMEOUT_MS).then(disconnect)
+  close(options: CloseWorkerOptions | boolean, { afterTasks, disconnect }: ClosingSteps = {}): Promise<void> {
+    const timeoutMs = closeTimeoutOf(options) ?? this.#connection.session.drainTimeoutMs ?? DRAIN_TIMEOUT_MS
+    const closing = this.#close(timeoutMs, afterTasks).then(disconnect)
     const workers = [...this.#workers.values()]
     return withoutOwnAttempt(
       closing,
@@ -100,10 +102,10 @@ export class HandlerWorkers {
     )
   }
 
-  async #close(timeoutMs: number): Promise<void> {
+  async #close(timeoutMs: number, afterTasks: ClosingSteps['afterTasks']): Promise<void> {
     this.#isClosed = true
     await this.#node?.started.catch(() => {})
-    await this.#stop(timeoutMs)
+    await this.#stop(timeoutMs, afterTasks)
   }
 
   #assertOpen(): void {
@@ -128,8 +130,9 @@ export class HandlerWorkers {
     return { handle, settings, started }
   }
 
-  async #stop(timeoutMs: number): Promise<void> {
+  async #stop(timeoutMs: number, afterTasks?: ClosingSteps['afterTasks']): Promise<void> {
     await Promise.all([...this.#workers.values()].map(worker => worker.stop(timeoutMs)))
+    await afterTasks?.()
     const node = this.#node
     this.#node = undefined
     if (node !== undefined) this.#nodeClosed = node.handle.close()

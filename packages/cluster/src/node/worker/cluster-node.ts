@@ -1,6 +1,6 @@
 import type { ZooKeeper } from '@conclave/client'
 import type { Endpoint } from '@conclave/core'
-import type { Cluster } from '../../connect/cluster.ts'
+import type { ClusterConnection } from '../../connect/cluster-connection.ts'
 import type { NodeRole } from '../../base/members/node-report.ts'
 import type { AnyTaskModule } from '../../base/tasks/task.ts'
 
@@ -29,7 +29,7 @@ export interface ClusterNode<Tasks = AnyTaskModule> {
   readonly healthProblem?: string | undefined
   readonly zk: ZooKeeper
   /** The cluster, for calls and jobs of this process. It uses the session of the node. */
-  readonly cluster: Cluster<Tasks>
+  readonly cluster: ClusterConnection<Tasks>
   /** Calls the listener at each change of role, so never with a hub. Returns a function that removes the listener. */
   on(name: 'role', listener: (change: RoleChange) => void): () => void
   /**

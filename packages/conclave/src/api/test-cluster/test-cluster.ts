@@ -1,7 +1,7 @@
 import {
   SkippingClock,
   type AnyTaskModule,
-  type Cluster,
+  type ClusterConnection,
   type ClusterNode,
   type JoinOptions,
 } from '@conclave/cluster'
@@ -32,7 +32,7 @@ export interface TestClusterOptions extends Omit<JoinOptions, (typeof RESERVED)[
  */
 export interface TestCluster<Tasks = AnyTaskModule> extends AsyncDisposable {
   /** Pass this to the code under test. */
-  readonly cluster: Cluster<Tasks>
+  readonly cluster: ClusterConnection<Tasks>
   /** For code that calls `connectCluster` or `joinCluster` itself. */
   readonly connect: string
   /** The first leader, and then the workers. */
@@ -77,7 +77,7 @@ export async function testCluster<Tasks = AnyTaskModule>(
   const server = await inMemoryServer({ maxSessionTimeoutMs: SESSION_TIMEOUT_MS })
   const skipper = new TimeSkipper(clock)
   const nodes: ClusterNode<Tasks>[] = []
-  let cluster: Cluster<Tasks> | undefined
+  let cluster: ClusterConnection<Tasks> | undefined
   const stop = async (): Promise<void> => {
     skipper.close()
     await cluster?.close({ timeoutMs: options.drainTimeoutMs ?? 0 })

@@ -1,0 +1,48 @@
+import type { Service, ServiceOptions } from '@conclave/discovery'
+import type {
+  Config,
+  ConfigOptions,
+  LeaderElection,
+  LeaderElectionOptions,
+  Lock,
+  LockOptions,
+} from '@conclave/recipes'
+import type { AnyTaskModule } from '../base/tasks/task.ts'
+import type { Cluster } from './cluster.ts'
+
+/**
+ * What `connectCluster` returns: a `Cluster` with locks, elections, configuration and services on the same connection.
+ * A name that starts with a slash is a znode path. All clusters on the same servers share these names.
+ * The four methods send no request, and throw `UsageError`.
+ */
+export interface ClusterConnection<Tasks = AnyTaskModule> extends Cluster<Tasks> {
+  /**
+   * The lock at `/locks/NAME`.
+   *
+   * @example await cluster.lock('deploy').withLock(({ signal }) => deploy(signal))
+   */
+  lock(name: string, options?: LockOptions): Lock
+  /**
+   * The election at `/elections/NAME`. Operators see the host and pid of its candidates. Its `lead` resolves when the
+   * connection closes.
+   *
+   * @example await cluster.election('billing').lead(({ signal }) => sendBills(signal))
+   */
+  election(name: string, options?: LeaderElectionOptions): LeaderElection
+  /**
+   * The configuration at `/config/NAME`.
+   *
+   * @example const settings = await cluster.config('shop', { schema }).watch()
+   */
+  config<Value = unknown, Input = Value>(
+    name: string,
+    options?: ConfigOptions<Value, Input>,
+  ): Config<Value, Input>
+  /**
+   * The service at `/services/NAME`, whose leader is elected at `/elections/NAME`. Each name has one object, so pass options
+   * in the first call.
+   *
+   * @example const response = await cluster.service('shop').fetch('/cart')
+   */
+  service(name: string, options?: ServiceOptions): Service
+}

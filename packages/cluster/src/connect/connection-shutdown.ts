@@ -1,0 +1,110 @@
+// A connection that owns its session shuts down in one order:
+//
+// 1. Workers take no more tasks, instances leave the registry, and the leaders of services resign.
+// 2. Running tasks and HTTP requests finish.
+// 3. After a signal, the program's own function runs. Then the functions that hold a lease return.
+// 4. The queues close, and then the session. So all earlier steps can still add tasks.
+
+import { checkDuration, exitOnSignal, shutdownOf, type ZooKeeper } from '@conclave/client'
+import { messageOf, sleep, UsageError, warnAloud } from '@conclave/core'
+import { CLOSE_TIMEOUT_MS } from './options.ts'
+
+/** How a connection shuts down. */
+export interface ShutdownOptions {
+  /**
+   * On SIGTERM, SIGHUP and Ctrl-C, the connection closes gracefully, and the process exits with code 0. A second signal ends
+   * the process at once. A function runs after the requests and tasks have finished, and before leases and queues close. Default `false`.
+   */
+  readonly closeOnSignal?: boolean | (() => unknown) | undefined
+  /** How long each step of a shutdown waits for requests, tasks and the program's functions, in milliseconds. Default 10,000. */
+  readonly drainTimeoutMs?: number | undefined
+  /**
+   * The overall deadline of `closeOnSignal`, in milliseconds. After it, the process ends its session, and exits with code 1
+   * within two seconds. Default: `drainTimeoutMs` plus 15,000.
+   */
+  readonly shutdownTimeoutMs?: number | undefined
+}
+
+export const SHUTDOWN_OPTIONS = ['closeOnSignal', 'drainTimeoutMs', 'shutdownTimeoutMs'] as const
+
+/** The default deadline of 25 s fits the grace periods of Kubernetes (30 s) and of an agent (35 s). */
+const DEADLINE_MARGIN_MS = 15_000
+
+/** Throws `UsageError`. */
+export function checkShutdownOptions({
+  closeOnSignal = false,
+  drainTimeoutMs,
+  shutdownTimeoutMs,
+}: ShutdownOptions): void {
+  if (typeof closeOnSignal !== 'boolean' && typeof closeOnSignal !== 'function')
+    throw new UsageError('closeOnSignal must be true, false or a function')
+  checkDuration('drainTimeoutMs', drainTimeoutMs)
+  checkDuration('shutdownTimeoutMs', shutdownTimeoutMs)
+}
+
+interface Connection {
+  readonly zk: ZooKeeper
+  close(isForced?: boolean): Promise<void>
+}
+
+/** Runs the client's `Shutdown` between the steps of `BaseCluster.close`. */
+export class ConnectionShutdown {
+  readonly #connection: Connection
+  readonly #options: ShutdownOptions
+  readonly #steps: ReturnType<typeof shutdownOf>
+  #finished: Promise<void> | undefined
+
+  constructor(connection: Connection, options: ShutdownOptions) {
+    this.#connection = connection
+    this.#options = options
+    this.#steps = shutdownOf(connection.zk)
+    if (options.closeOnSignal === undefined || options.closeOnSignal === false) return
+    const forget = exitOnSignal(() => this.#closeWithinDeadline())
+    connection.zk.on('state', ({ state }) => state === 'closed' && forget())
+  }
+
+  /** Starts steps 1 and 2. Returns `false` if no recipe needs them. */
+  start(): boolean {
+    if (this.#steps.isNeedless) return false
+    void this.#steps.runThrough('finish')
+    return true
+  }
+
+  /** Completes step 3. Call this when the workers have finished their tasks. */
+  finish(): Promise<void> {
+    return (this.#finished ??= this.#finish())
+  }
+
+  async #finish(): Promise<void> {
+    const steps = this.#steps
+    await steps.runThrough('finish')
+    if (steps.endsProcess) await steps.within("the program's own shutdown", () => this.#runOwnFunction())
+    await steps.runThrough('end')
+  }
+
+  async #runOwnFunction(): Promise<void> {
+    const { closeOnSignal } = this.#options
+    try {
+      if (typeof closeOnSignal === 'function') await closeOnSignal()
+    } catch (error) {
+      warnAloud(this.#steps.settings.logger, `the closeOnSignal function has failed: ${messageOf(error)}`)
+    }
+  }
+
+  async #closeWithinDeadline(): Promise<void> {
+    const { clock, logger, drainTimeoutMs } = this.#steps.settings
+    const { shutdownTimeoutMs = drainTimeoutMs + DEADLINE_MARGIN_MS } = this.#options
+    void this.#steps.beginExit()
+    const isLate = await Promise.race([
+      this.#connection.close(),
+      sleep(clock, shutdownTimeoutMs).then(() => true),
+    ])
+    if (isLate !== true) return
+    warnAloud(logger, `the graceful shutdown was cut short after ${shutdownTimeoutMs} ms (shutdownTimeoutMs)`)
+    process.exitCode = 1
+    this.#steps.abandon()
+    // This returns the running tasks to their queues. The end of the session then frees the leases, even if a worker is stuck.
+    await Promise.race([this.#connection.close(true), sleep(clock, CLOSE_TIMEOUT_MS)])
+    await this.#connection.zk.close()
+  }
+}
