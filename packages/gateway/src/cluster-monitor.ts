@@ -2,6 +2,7 @@ import type { Cluster, ClusterObserver, JobInfo } from '@conclave/cluster'
 import { type Clock, type Timer } from '@conclave/core'
 import type { NodeTasks } from './contract/recent-tasks.ts'
 import type { ClusterView, Figures, JobCondition } from './contract/view.ts'
+import { ElectionMonitor } from './elections/election-monitor.ts'
 import { ClusterModel } from './model/cluster-model.ts'
 import type { TrendRecorder } from './queues/trend-recorder.ts'
 import type { ServerMonitor } from './servers/server-monitor.ts'
@@ -41,6 +42,7 @@ interface MonitorSources {
 
 /** Keeps the model of a cluster up to date. */
 export class ClusterMonitor {
+  readonly elections: ElectionMonitor
   readonly #cluster: Cluster
   readonly #clock: Clock
   readonly #handler: MonitorHandler
@@ -55,6 +57,7 @@ export class ClusterMonitor {
   #last = ''
 
   constructor({ cluster, servers, trends }: MonitorSources, clock: Clock, handler: MonitorHandler) {
+    this.elections = new ElectionMonitor(cluster.zk, clock, () => this.#changed())
     this.#cluster = cluster
     this.#clock = clock
     this.#handler = handler
@@ -67,6 +70,7 @@ export class ClusterMonitor {
   /** The view for a client. The next view contains what the servers answer to the questions that this one causes. */
   get view(): ClusterView {
     this.#serverFacts.refresh(true)
+    this.elections.tick(true)
     void this.#queues.refresh()
     return this.#describe()
   }
@@ -101,6 +105,7 @@ export class ClusterMonitor {
   async close(): Promise<void> {
     this.#gathering?.cancel()
     this.#ticking?.cancel()
+    this.elections.close()
     await this.#observer?.close()
   }
 
@@ -123,6 +128,7 @@ export class ClusterMonitor {
       nodes,
       absentWorkers,
       hubs,
+      elections: this.elections.current,
       hasControls,
       ...(unavailableControls && { unavailableControls }),
       hasLessons,
@@ -130,8 +136,8 @@ export class ClusterMonitor {
     }
   }
 
-  #changed(apply: (nowMs: number) => void): void {
-    apply(this.#clock.wallMs())
+  #changed(apply?: (nowMs: number) => void): void {
+    apply?.(this.#clock.wallMs())
     if (!this.#handler.isWatched()) return
     const gatherMs = Math.max(GATHER_MS, this.#last.length / MAX_VIEW_CHARACTERS_PER_MS)
     this.#gathering ??= this.#clock.setTimer(gatherMs, () => this.#tellView(), { unref: true })
@@ -140,6 +146,7 @@ export class ClusterMonitor {
   #tick(): void {
     this.#ticking = this.#clock.setTimer(FIGURES_MS, () => this.#tick(), { unref: true })
     this.#serverFacts.refresh(this.#handler.isWatched())
+    this.elections.tick(this.#handler.isWatched())
     if (this.#handler.isWatched()) void this.#queues.refresh()
     this.#handler.onFigures({ ...this.figures, waitingInQueues: waitingIn(this.#queues.result) })
     // A node that freezes causes no event, so look for it here.

@@ -37,6 +37,7 @@ import { accessRoutes } from './routes/access.ts'
 import { callRoutes } from './routes/calls.ts'
 import { clusterRoutes } from './routes/cluster.ts'
 import { configRoutes } from './routes/config.ts'
+import { electionRoutes } from './routes/elections.ts'
 import { fleetRoutes } from './routes/fleet.ts'
 import { healthRoutes } from './routes/health.ts'
 import { jobRoutes } from './routes/jobs.ts'
@@ -180,6 +181,7 @@ export class Gateway {
       ...znodeRoutes(cluster.zk, options.history),
       ...serviceRoutes(cluster.zk),
       ...lockRoutes(cluster.zk, this.#clock),
+      ...electionRoutes(this.#monitor.elections),
       ...configRoutes(cluster.zk),
       ...serverRoutes(servers),
       ...healthRoutes(cluster, this.#monitor, { clock: this.#clock, certificates }),

@@ -23,6 +23,7 @@ export {
   type EnsembleWriteView,
   type ErrorDetails,
   type EventDetails,
+  type Election,
   type Failover,
   type FailoverStep,
   type FailureGroupDetails,

@@ -16,7 +16,9 @@ export function Numbers({ view, history }: NumbersProps): JSX.Element {
   const now = history.at(-1)
   const slots = usableSlots(view.nodes, id => now?.nodes[id]?.busySlots ?? 0)
   const medians = history.flatMap(({ medianRunMs }) => medianRunMs ?? [])
-  const failovers = view.terms.flatMap(({ tookOverInMs }) => tookOverInMs ?? [])
+  const failovers = [...view.terms, ...(view.elections ?? []).flatMap(({ terms }) => terms)]
+    .sort((a, b) => a.fromMs - b.fromMs)
+    .flatMap(({ tookOverInMs }) => tookOverInMs ?? [])
   // Memoized: with 1,000 nodes, this is too slow to repeat on every change of the view.
   const busy = useMemo(() => history.map(busySlots), [history])
   return (

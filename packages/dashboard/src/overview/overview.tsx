@@ -6,6 +6,7 @@ import { Picture } from '../picture/picture.tsx'
 import { WorkersByNode } from '../queues/workers.tsx'
 import { AbsentWorkers } from './absent-workers.tsx'
 import { Controls } from './controls.tsx'
+import { Elections } from './elections.tsx'
 import { FailoverSteps } from './failover-steps.tsx'
 import { Fleet } from './fleet.tsx'
 import { Headline } from './headline.tsx'
@@ -33,6 +34,12 @@ export function Overview({ state, selected }: OverviewProps): JSX.Element {
   // Without the gateway, nobody knows whether a trouble lasts.
   const troubles = connection === 'live' ? (view.troubles ?? []) : []
   const absent = connection === 'live' && <AbsentWorkers view={view} />
+  const electionsWithoutNodes = (view.elections?.length ?? 0) > 0 && (
+    <>
+      <Elections view={view} />
+      <Timeline view={view} />
+    </>
+  )
   if (view.nodes.length === 0 && (figures?.queues?.count ?? 0) > 0) {
     return (
       <>
@@ -47,6 +54,7 @@ export function Overview({ state, selected }: OverviewProps): JSX.Element {
         <Troubles troubles={troubles} />
         {absent}
         <QueueTable figures={figures} hasNodes={false} />
+        {electionsWithoutNodes}
         <Fleet view={view} />
         <Hubs view={view} />
       </>
@@ -70,6 +78,7 @@ export function Overview({ state, selected }: OverviewProps): JSX.Element {
             />
           }
         />
+        {electionsWithoutNodes}
         <Hubs view={view} />
       </>
     )
@@ -89,6 +98,7 @@ export function Overview({ state, selected }: OverviewProps): JSX.Element {
       <Troubles troubles={troubles} />
       {absent}
       <QueueTable figures={figures} hasNodes />
+      <Elections view={view} />
       <figure class={withoutLeaderMs === undefined ? '' : 'leaderless'}>
         {withoutLeaderMs !== undefined && <Stopwatch ms={withoutLeaderMs} nodes={view.nodes.length} />}
         <Picture view={view} figures={figures} onOpen={id => (location.hash = addressOf('overview', id))} />

@@ -1,7 +1,8 @@
-import type { ClusterView, TimelineEvent } from '@conclave/gateway'
+import type { ClusterView, Election, TimelineEvent } from '@conclave/gateway'
 import type { JSX } from 'preact'
 import { duration } from '../frame/format.ts'
 import { useSize } from '../frame/use-size.ts'
+import { electionName } from './elections.tsx'
 
 const SPAN_MS = 600_000
 /** The width of the names on the left. */
@@ -12,7 +13,7 @@ const MAX_LANES = 3
 /** The leaders of the last 10 minutes, and a lane for each host with the nodes that died, froze or joined. */
 export function Timeline({ view }: { readonly view: ClusterView }): JSX.Element {
   const [frame, { width }] = useSize()
-  const { terms, events, atMs } = view
+  const { events, atMs } = view
   const x = (timeMs: number): number =>
     LEFT + (width - LEFT) * (1 - Math.min(SPAN_MS, Math.max(0, atMs - timeMs)) / SPAN_MS)
   // There is room for only a few hosts, so those with events come first.
@@ -20,30 +21,35 @@ export function Timeline({ view }: { readonly view: ClusterView }): JSX.Element 
     0,
     MAX_LANES,
   )
+  const rows = leaderRows(view)
+  const top = (rows.length - 1) * LANE
   return (
     <section aria-labelledby="h-time">
       <div class="section-head">
         <h2 id="h-time">Last 10 minutes</h2>
       </div>
       <div class="timeline" ref={frame}>
-        <svg role="img" aria-label="Leaders, and nodes that died, froze or joined">
-          <text x="0" y="17">
-            leader
-          </text>
-          {terms.map((term, i) => (
-            <TermBar
-              key={term.fromMs}
-              term={term}
-              from={x(term.fromMs)}
-              to={i === terms.length - 1 ? width : x(terms[i + 1]!.fromMs) - 2}
-              isNow={i === terms.length - 1}
-            />
+        <svg height={top + 152} role="img" aria-label="Leaders, and nodes that died, froze or joined">
+          {rows.map(({ name, terms }, row) => (
+            <g key={row} transform={`translate(0 ${row * LANE})`}>
+              <text x="0" y="17">
+                {shortened(name)}
+              </text>
+              {terms.map(term => (
+                <TermBar
+                  key={term.fromMs}
+                  term={term}
+                  from={x(term.fromMs)}
+                  to={term.toMs === null ? width : x(term.toMs) - 2}
+                />
+              ))}
+            </g>
           ))}
           {hosts.toSorted().map((host, lane) => (
             <Lane
               key={host}
               host={host}
-              y={47 + lane * LANE}
+              y={top + 47 + lane * LANE}
               width={width}
               marks={events.filter(event => event.host === host).map(event => ({ event, at: x(event.atMs) }))}
             />
@@ -52,7 +58,7 @@ export function Timeline({ view }: { readonly view: ClusterView }): JSX.Element 
             <text
               key={minutes}
               x={x(atMs - minutes * 60_000)}
-              y="143"
+              y={top + 143}
               text-anchor={minutes === 10 ? 'start' : minutes === 0 ? 'end' : 'middle'}
             >
               {minutes === 0 ? 'now' : `${minutes} min`}
@@ -64,25 +70,42 @@ export function Timeline({ view }: { readonly view: ClusterView }): JSX.Element 
   )
 }
 
+/** The cluster's own leaders, and those of the elections that have changed last. */
+function leaderRows({ terms, elections = [] }: ClusterView): { name: string; terms: Election['terms'] }[] {
+  const own = terms.map((term, i) => ({ ...term, id: term.nodeId, toMs: terms[i + 1]?.fromMs ?? null }))
+  const changedAtMs = (election: Election): number => election.terms.at(-1)?.fromMs ?? 0
+  const latest = elections.toSorted((a, b) => changedAtMs(b) - changedAtMs(a)).slice(0, MAX_LANES)
+  const rows = elections
+    .filter(each => latest.includes(each))
+    .map(each => ({ ...each, name: electionName(each.path) }))
+  if (rows.length === 0) return [{ name: 'leader', terms: own }]
+  return own.length === 0 ? rows : [...rows, { name: 'cluster leader', terms: own }]
+}
+
+function shortened(name: string): string {
+  return name.length > 14 ? `${name.slice(0, 13)}…` : name
+}
+
 function TermBar({
-  term: { nodeId, tookOverInMs },
+  term: { id, toMs, tookOverInMs },
   from,
   to,
-  isNow,
 }: {
-  readonly term: ClusterView['terms'][number]
+  readonly term: Election['terms'][number]
   readonly from: number
   readonly to: number
-  readonly isNow: boolean
 }): JSX.Element {
-  const now = isNow ? ' now' : ''
-  const nameWidth = nodeId.length * 7.3
+  const now = toMs === null ? ' now' : ''
+  // A token with the scope `figures` gets no id.
+  const name = id ?? ''
+  const nameWidth = name.length * 7.3
   return (
     <g>
+      <title>{tookOverInMs === null ? name : `${name}, failover: ${duration(tookOverInMs)}`}</title>
       <rect class={`term${now}`} x={from} y="0" width={Math.max(1, to - from)} height="26" rx="5" />
       {to - from > nameWidth + 20 && (
         <text class={`term-name${now}`} x={from + 10} y="17">
-          {nodeId}
+          {name}
         </text>
       )}
       {tookOverInMs !== null && to - from > nameWidth + 170 && (
@@ -113,7 +136,7 @@ function Lane({
   return (
     <g>
       <text x="0" y={y + 4}>
-        {host.length > 14 ? `${host.slice(0, 13)}…` : host}
+        {shortened(host)}
       </text>
       <line class="lane" x1={LEFT} x2={width} y1={y} y2={y} />
       {marks.map(({ event, at }) => (

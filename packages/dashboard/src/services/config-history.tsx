@@ -1,4 +1,4 @@
-import type { ConfigChange } from '@conclave/gateway'
+import type { ConfigChange, Configs } from '@conclave/gateway'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { Failure } from '../frame/failure.tsx'
@@ -15,11 +15,12 @@ interface ConfigHistoryProps {
   readonly name: string
   /** A change of the version reloads the history. */
   readonly version: string
+  readonly rejections: Configs['configs'][number]['rejections']
   readonly onWritten: () => void
 }
 
 /** The present value of a configuration, and the changes that led to it. */
-export function ConfigHistory({ name, version, onWritten }: ConfigHistoryProps): JSX.Element {
+export function ConfigHistory({ name, version, rejections, onWritten }: ConfigHistoryProps): JSX.Element {
   const query = url`name=${name}`
   const { result: versions = [], failure } = useRead<ConfigChange[]>(`/config/history?${query}`, {
     revision: version,
@@ -41,6 +42,21 @@ export function ConfigHistory({ name, version, onWritten }: ConfigHistoryProps):
           </button>
         )}
       </div>
+      {rejections && (
+        <div class="failure" role="status">
+          These processes have rejected this version, and keep their last valid one:
+          <ul>
+            {rejections.processes.map(({ process, reason }, i) => (
+              <li key={i}>
+                <b>{process}</b> {reason}
+              </li>
+            ))}
+            {rejections.count > rejections.processes.length && (
+              <li>and {rejections.count - rejections.processes.length} more</li>
+            )}
+          </ul>
+        </div>
+      )}
       {isEditing && latest !== undefined ? (
         <ConfigEditor name={name} latest={latest} onEnd={end} />
       ) : (

@@ -1,6 +1,6 @@
 import type { Configs } from '@conclave/gateway'
 import type { JSX } from 'preact'
-import { duration } from '../frame/format.ts'
+import { duration, number } from '../frame/format.ts'
 import { useParameter } from '../frame/use-parameters.ts'
 import { ConfigHistory } from './config-history.tsx'
 
@@ -38,6 +38,9 @@ export function ConfigTable({ configs, isComplete, onWritten }: ConfigTableProps
                     <button class="pick" aria-pressed={each === config} onClick={() => select(each.name)}>
                       {each.name}
                     </button>
+                    {each.rejections && (
+                      <span class="failure"> rejected by {number(each.rejections.count)}</span>
+                    )}
                   </td>
                   <td class="right">{since(each.timeMs)}</td>
                 </tr>
@@ -48,6 +51,7 @@ export function ConfigTable({ configs, isComplete, onWritten }: ConfigTableProps
             key={config.name}
             name={config.name}
             version={config.version}
+            rejections={config.rejections}
             onWritten={onWritten}
           />
         </>

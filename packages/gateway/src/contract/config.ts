@@ -24,10 +24,22 @@ export const RollbackQuery = ConfigName.extend({
     .describe('The version to restore. Default: the last value that differs from the present one.'),
 })
 
+const Rejections = z
+  .object({
+    count: z.int().min(0),
+    processes: z
+      .array(z.object({ process: z.string().describe('`host:pid`'), reason: z.string() }))
+      .describe('At most 20.'),
+  })
+  .optional()
+  .describe('The running processes whose schema rejects this version. They keep their last valid version.')
+
 /** The names of the configurations. */
 export const Configs = z
   .object({
-    configs: z.array(z.object({ name: z.string(), version: Version, timeMs: TimeMs })).describe('By name.'),
+    configs: z
+      .array(z.object({ name: z.string(), version: Version, timeMs: TimeMs, rejections: Rejections }))
+      .describe('By name.'),
     isComplete: z.boolean().describe('`false` if the list has ended after 1,000 znodes.'),
   })
   .meta({ id: 'Configs' })

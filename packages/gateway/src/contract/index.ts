@@ -1,5 +1,6 @@
 // Commands print what the HTTP API returns, so they share these schemas.
 export { Configs, ConfigVersion } from './config.ts'
+export { Election } from './elections.ts'
 export { Fleet } from './fleet.ts'
 export { EventDetails, JobDetails, OutcomeDetails } from './jobs.ts'
 export {

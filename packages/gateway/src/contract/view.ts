@@ -1,5 +1,6 @@
 import { z } from 'zod'
 import { Absence } from './absence.ts'
+import { Election } from './elections.ts'
 import { QueueOverview } from './queue-overview.ts'
 import { HubsHealth } from './hubs.ts'
 import { StoreHealth } from './store.ts'
@@ -214,6 +215,7 @@ export const ClusterView = z
     mixedCode: z.array(MixedCode).optional(),
     store: StoreHealth.optional(),
     hubs: HubsHealth.optional(),
+    elections: z.array(Election).optional().describe('At most 100 elections among your programs, by path.'),
     jobs: z.array(JobView),
     terms: z.array(Term).describe('The leaders of the last 10 minutes, the oldest first.'),
     events: z.array(TimelineEvent).describe('The events of the last 10 minutes, the oldest first.'),

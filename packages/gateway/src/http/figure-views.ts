@@ -1,6 +1,7 @@
 // What a token with the scope `figures` sees: numbers, states, and the names and ids of things. Each view lists its fields, so a
 // new field is hidden until somebody adds it here. Never add a field that can quote an input, a result, an error or a znode.
 
+import type { Election } from '../contract/elections.ts'
 import type { Fleet } from '../contract/fleet.ts'
 import type { JobDetails } from '../contract/jobs.ts'
 import type { Partition } from '../contract/partitions.ts'
@@ -102,6 +103,14 @@ const troubles: View = value =>
 /** Shows that there is a problem, but not its text. */
 const hidden: View = value => (typeof value === 'string' ? HIDDEN : value)
 
+/** The id of a candidate can quote its data. */
+const candidate = only<NonNullable<Election['leader']>>(['session', 'host', 'pid'])
+const election = only<Election>(['path', 'sinceMs', 'candidates', 'leaderChanges'], {
+  leader: candidate,
+  next: candidate,
+  terms: numbers,
+})
+
 const clusterView: View = only<ClusterView>(
   [
     'cluster',
@@ -117,6 +126,7 @@ const clusterView: View = only<ClusterView>(
   ],
   {
     troubles,
+    elections: election,
     nodes: numbersAnd<Node>(
       ['id', 'host', 'role', 'state', 'absence', 'queues', 'codeVersion', 'labels', 'fencingToken'],
       { reason: hidden, loadError: hidden, healthProblem: hidden },

@@ -1,6 +1,7 @@
 import { TroubleKind } from '../contract/troubles.ts'
 import type { ClusterView, Figures, JobView } from '../contract/view.ts'
 import { boundedLabel } from './bounded-label.ts'
+import { electionMetrics } from './election-metrics.ts'
 import type { Metric, Sample } from './exposition.ts'
 import { hubMetrics } from './hub-metrics.ts'
 import { counter, gauge, sumBy } from './samples.ts'
@@ -22,6 +23,7 @@ export function clusterMetrics(view: ClusterView, figures: Figures): readonly Me
     ...nodeMetrics(view, figures),
     ...storeMetrics(view, figures),
     ...hubMetrics(view.hubs),
+    ...electionMetrics(view.elections),
     ...jobMetrics(view.jobs),
     gauge(
       'conclave_jobs_usable_slots',

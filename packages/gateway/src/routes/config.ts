@@ -1,7 +1,7 @@
 import { hostname } from 'node:os'
 import { NoNodeError, type ZooKeeper } from '@conclave/client'
 import { describeChanges, isJsonText, parseJsonText, type Grant } from '@conclave/core'
-import { Config, listConfigs, type ConfigVersion as StoredVersion } from '@conclave/recipes'
+import { Config, listConfigs, withRejections, type ConfigVersion as StoredVersion } from '@conclave/recipes'
 import { z } from 'zod'
 import {
   ConfigChange,
@@ -27,7 +27,8 @@ export function configRoutes(zk: ZooKeeper): readonly Route[] {
       result: Configs,
       async handle() {
         const { configs, isComplete } = await listConfigs(zk, { maxZnodes: MAX_ZNODES })
-        return { configs: configs.map(each => ({ ...each, version: hex(each.version) })), isComplete }
+        const listed = await withRejections(zk, configs)
+        return { configs: listed.map(each => ({ ...each, version: hex(each.version) })), isComplete }
       },
     }),
     route({

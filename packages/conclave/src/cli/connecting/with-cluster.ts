@@ -17,7 +17,7 @@ const SESSION_TIMEOUT_MS = 4_000
  * throws `NO_SERVER` or `NO_CLUSTER`. Only the commands of queues start the embedded server of a folder with data.
  */
 export async function withCluster(
-  values: ClusterValues,
+  values: ClusterValues & { readonly needsNoCluster?: (zk: Cluster['zk']) => Promise<boolean> },
   command: Command,
   work: (cluster: Cluster, signal: AbortSignal) => Promise<void>,
 ): Promise<void> {
@@ -28,7 +28,8 @@ export async function withCluster(
   const target = resolveTarget(connectionOf(values).connect)
   if (!(isAboutQueues(command) && hasEmbeddedData(target))) await checkServerRuns(target)
   await using cluster = await connectForCommand(values, command, signal)
-  await checkClusterExists(cluster.zk, values.cluster)
+  if ((await values.needsNoCluster?.(cluster.zk)) !== true)
+    await checkClusterExists(cluster.zk, values.cluster)
   await checkClusterAccess(cluster.zk, values.cluster)
   await work(cluster, signal)
 }

@@ -4,6 +4,7 @@ import { versionAsJson } from './describe-version.ts'
 import { LineWriter } from '../../terminal/line-writer.ts'
 import { addConfigOptions, noConfig, withConfig, type ConfigValues } from './options.ts'
 import { jsonLine, say, toJson } from '../../terminal/output.ts'
+import { reportRejections } from './report-rejections.ts'
 import { storedNumberProblem } from './stored-numbers.ts'
 
 interface GetOptions extends ConfigValues {
@@ -25,6 +26,7 @@ async function get(
   options: GetOptions,
   command: Command,
 ): Promise<void> {
+  const { readRejections } = await import('@conclave/recipes')
   await withConfig(name, options, command, async (config, zk) => {
     const current = await config.get()
     if (current === null) throw noConfig(name)
@@ -32,8 +34,10 @@ async function get(
     if (value === undefined) throw new ConclaveError(`${name} has no field '${field}'`, { code: 'NO_CONFIG' })
     const problem = await storedNumberProblem(zk, config.path)
     if (problem !== undefined) say(`Warning: ${problem}. 'conclave zk get' prints the stored digits.`)
+    const rejections = await readRejections(zk, config.path, current.version)
+    if (options.json !== true) reportRejections(name, rejections)
     const output = await LineWriter.open(undefined)
-    if (options.json === true) await output.write(jsonLine({ ...versionAsJson(current), value }))
+    if (options.json === true) await output.write(jsonLine({ ...versionAsJson(current), value, rejections }))
     else if (field !== undefined && typeof value === 'string') await output.write(value)
     else await output.write(toJson(value))
     await output.end()

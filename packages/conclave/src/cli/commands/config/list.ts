@@ -5,6 +5,7 @@ import { hex } from '../../terminal/output.ts'
 import { printRows } from '../../terminal/print-rows.ts'
 import type { Column } from '../../terminal/table.ts'
 import { withConfigServers } from './options.ts'
+import { reportRejections } from './report-rejections.ts'
 
 interface ListOptions extends ConnectionValues {
   readonly json?: true
@@ -25,12 +26,13 @@ export function listCommand(): Command {
 }
 
 async function list(options: ListOptions, command: Command): Promise<void> {
-  const { listConfigs } = await import('@conclave/recipes')
+  const { listConfigs, withRejections } = await import('@conclave/recipes')
   await withConfigServers(options, command, async zk => {
-    const { configs } = await listConfigs(zk)
+    const configs = await withRejections(zk, (await listConfigs(zk)).configs)
     await printRows(COLUMNS, configs, {
       ...options,
       whenEmpty: "There is no configuration: 'conclave config set' creates one.",
     })
+    if (options.json !== true) for (const { name, rejections } of configs) reportRejections(name, rejections)
   })
 }

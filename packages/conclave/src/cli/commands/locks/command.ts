@@ -1,8 +1,9 @@
 import { hubOf } from '@conclave/client'
-import type { LockContender, LockGraph, LockWait } from '@conclave/recipes'
+import type { ElectionState, LockContender, LockGraph, LockWait } from '@conclave/recipes'
 import { Argument, Command } from 'commander'
 import { addConnectionOptions, connectionOf, type ConnectionValues } from '../../input/connection-options.ts'
 import { listSome, LOCKS_BLOCKED } from '../../terminal/describe-backup.ts'
+import { describeElection } from '../../terminal/describe-election.ts'
 import { LineWriter } from '../../terminal/line-writer.ts'
 import { duration, say, toJson } from '../../terminal/output.ts'
 import { paint, shown, type Shown } from '../../terminal/shown.ts'
@@ -28,7 +29,7 @@ export function locksCommand(): Command {
     ),
   )
     .description(
-      'show the locks in use, with their holders, waiters and deadlocks; take locks that outlive the command',
+      'show the locks and elections in use, with their holders, waiters and deadlocks; take locks that outlive the command',
     )
     .option('--json', 'as one JSON object, for programs')
     .addHelpText(
@@ -48,7 +49,7 @@ Examples:
 }
 
 async function showLocks(path: string, options: LocksValues, command: Command): Promise<void> {
-  const { lockGraph, ttlLocksBlockedSince } = await import('@conclave/recipes')
+  const { locksAndElections, ttlLocksBlockedSince } = await import('@conclave/recipes')
   const { resolveTarget } = await import('../../../api/connect.ts')
   const { hasEmbeddedData } = await import('../../connecting/existing-cluster.ts')
   // Locks with a time to live also outlive an embedded server.
@@ -56,9 +57,9 @@ async function showLocks(path: string, options: LocksValues, command: Command): 
     ? withLockServers
     : withRunningServers
   await withServers(options, command, async zk => {
-    const graph = await lockGraph(zk, path)
+    const graph = await locksAndElections(zk, path)
     const output = await LineWriter.open(undefined)
-    const lines = options.json === true ? [toJson(graph)] : describe(graph)
+    const lines = options.json === true ? [toJson(graph)] : describe(graph, graph.elections)
     for (const line of lines) await output.write(line)
     await output.end()
     if (options.json === true) return
@@ -72,13 +73,14 @@ async function showLocks(path: string, options: LocksValues, command: Command): 
   })
 }
 
-function describe({ locks, cycles }: LockGraph): readonly Shown[] {
+function describe({ locks, cycles }: LockGraph, elections: readonly ElectionState[]): readonly Shown[] {
   return [
     ...locks.flatMap(({ path, holders, waiters }) => [
       shown`${path}`,
       ...holders.map(each => shown`  ${describeHolder(each)}`),
       ...waiters.map(each => shown`  awaited by ${describeContender(each)}, for ${ageOf(each)}`),
     ]),
+    ...elections.flatMap(election => [shown`${election.path}`, shown`  ${describeElection(election)}`]),
     ...cycles.map(cycle => shown`${paint('Deadlock', 'bad')}: ${cycle.map(describeWait).join(', ')}`),
   ]
 }

@@ -128,6 +128,10 @@ export const DamagedRecords = z.array(
   }),
 )
 
+const elections = z
+  .array(contract.Election.omit({ terms: true, leaderChanges: true }))
+  .describe('The elections among your programs, by path.')
+
 /** `conclave status` */
 export const Status = z.object({
   cluster: z.string(),
@@ -175,6 +179,8 @@ export const Status = z.object({
   partitions: z
     .array(z.string())
     .describe('The node to which each partition is assigned, from partition 0 on.'),
+  elections,
+  hasMoreElections: z.boolean().describe('Whether there are more than 100. `conclave locks` lists all.'),
   jobs: z.array(JobDetails).describe('The oldest first.'),
   queues: z
     .array(contract.QueueDetails)
@@ -220,6 +226,7 @@ const Contender = LockContender.extend({ sessionId: Hex })
 /** `conclave locks` */
 export const LocksInUse = z.object({
   locks: z.array(Lock.extend({ holders: z.array(Contender), waiters: z.array(Contender) })),
+  elections,
   cycles: Locks.shape.cycles,
   hidden: z.array(z.string()).describe('The paths of znodes that this client may not read.'),
   isComplete: z.boolean(),
@@ -252,6 +259,9 @@ export const RegistryEndpoints = z.object({
 
 /** `conclave config list` */
 export const ConfigNames = Configs.shape.configs
+
+/** `conclave config get` */
+export const CurrentConfig = ConfigVersion.extend({ rejections: ConfigNames.element.shape.rejections })
 
 /** `conclave config` */
 export const ConfigValue = ConfigVersion

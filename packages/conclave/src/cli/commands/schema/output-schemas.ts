@@ -36,7 +36,7 @@ export const outputSchemas: Readonly<Record<string, z.ZodType>> = {
   'services watch': cluster.InstanceChange,
   'services serve': cluster.RegistryEndpoints,
   'config list': cluster.ConfigNames,
-  'config get': cluster.ConfigValue,
+  'config get': cluster.CurrentConfig,
   'config set': cluster.ConfigValue,
   'config history': cluster.ConfigValue,
   'config rollback': cluster.ConfigValue,

@@ -27,6 +27,7 @@ import { queuesIfServed } from '../../connecting/live-queues.ts'
 import { describeHubs } from './describe-hubs.ts'
 import { describeQueues } from './describe-queues.ts'
 import { describeStore } from './describe-store.ts'
+import { describeElections, hasOnlyElections, listElections, type ListedElections } from './elections.ts'
 import { describeReleases, releasesOf, type Release } from './releases.ts'
 import { describeSingleCopies, singleCopiesOf } from './single-copies.ts'
 import { describeMixedCode } from '../../terminal/describe-code.ts'
@@ -38,7 +39,7 @@ interface StatusOptions extends ClusterValues {
 }
 
 /** The status on the servers, and what only the nodes know. */
-interface LiveStatus extends ClusterStatus {
+interface LiveStatus extends ClusterStatus, ListedElections {
   readonly leader: (LeaderInfo & Pick<NodeReport, 'codeVersion' | 'healthProblem'>) | null
   /** The worker that does the work of a leader that does not answer. */
   readonly standIn: string | undefined
@@ -55,7 +56,7 @@ interface LiveStatus extends ClusterStatus {
 /** `conclave status`: what a cluster is doing. */
 export function statusCommand(): Command {
   return addConnectionOptions(new Command('status'))
-    .description('show the leader, the workers, the jobs and the queues of a cluster')
+    .description('show the leader, the workers, the elections, the jobs and the queues of a cluster')
     .addOption(clusterOption())
     .option('--json', 'as one JSON object, for programs')
     .addHelpText('after', '\nExample:\n  $ conclave status --connect zk1:2181,zk2:2181 --cluster words')
@@ -63,14 +64,19 @@ export function statusCommand(): Command {
 }
 
 async function status(options: StatusOptions, command: Command): Promise<void> {
-  await withCluster(options, command, async (cluster, signal) => {
+  await withCluster({ ...options, needsNoCluster: hasOnlyElections }, command, async (cluster, signal) => {
     // A frozen leader makes both wait.
-    const [live, queues] = await Promise.all([
+    const [live, queues, elections] = await Promise.all([
       LiveNodes.observe(cluster, signal),
       queuesIfServed(cluster, signal),
+      listElections(cluster.zk, signal),
     ])
     await using _ = live
-    const now = { ...(await statusOf(live, queues)), singleCopies: await singleCopiesOf(cluster, live) }
+    const now = {
+      ...(await statusOf(live, queues)),
+      ...elections,
+      singleCopies: await singleCopiesOf(cluster, live),
+    }
     const isLeaderReached = !live.silent.includes(now.leader?.nodeId ?? '')
     const output = await LineWriter.open(undefined)
     await output.write(
@@ -137,6 +143,7 @@ function describe(status: LiveStatus, isLeaderReached: boolean): Shown {
     ...(partitions.length === 0
       ? []
       : [`partitions ${partitions.length}`, ...describePartitions(partitions)]),
+    ...describeElections(status),
     `jobs     ${jobs.length}`,
     ...jobs.flatMap(job => [
       shown`  ${job.id}  ${job.task}  ${describeJob(job)}`,
