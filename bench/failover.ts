@@ -2,7 +2,7 @@
 // worker until another one runs its task: `npm run bench -- failover`. For nodes that are alone on their hosts, it measures the
 // time until a new job has its result, because the role of the leader waits for the session timeout.
 // The part `hubs` lets one of three hubs fail, and the part `workers` loses the workers of hubs.
-// The part `networks` loses a host behind firewalls, and with silent DNS.
+// The part `networks` loses a host behind firewalls, and with silent DNS. The part `service` calls the leader of a user's service.
 
 import { fileURLToPath } from 'node:url'
 import { connectCluster, type Cluster } from '@conclave/cluster'
@@ -20,6 +20,7 @@ import { RunningTask } from './cluster/running-task.ts'
 import { measureThreeHubs } from './hub/failover.ts'
 import { measureLostWorkers } from './hub/lost-workers.ts'
 import { measureNetworks } from './hub/networks.ts'
+import { measureService } from './service/failover.ts'
 
 const NODES = 4
 /** The cluster of the programs in `cluster`. */
@@ -27,7 +28,7 @@ const CLUSTER = 'bench'
 const ELECTION = '/bench-election'
 const programOf = (name: string): string => fileURLToPath(new URL(`./cluster/${name}.js`, import.meta.url))
 const { parts, kills, rounds } = readArguments('npm run bench -- failover', {
-  parts: new Choice(['nodes', 'hubs', 'networks', 'workers']),
+  parts: new Choice(['nodes', 'hubs', 'networks', 'workers', 'service']),
   kills: 20,
   rounds: 5,
 })
@@ -40,6 +41,7 @@ else {
   if (parts.includes('networks')) await measureNetworks(rounds)
 }
 if (parts.includes('workers')) await measureLostWorkers(rounds, findZooKeeper() !== undefined)
+if (parts.includes('service')) await measureService(rounds)
 
 async function measureOn(
   engine: string,

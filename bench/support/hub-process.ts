@@ -6,9 +6,10 @@ import { THIS_BUILD, type Build } from '../cluster/builds.ts'
 export interface HubProcess extends AsyncDisposable {
   /** The URL for applications. */
   readonly connectString: string
+  readonly operatorUrl: string
   readonly pid: number
   /** Kills the hub, and resolves when the next one serves. */
-  restart(): Promise<void>
+  restart(whileDown?: () => Promise<unknown>): Promise<void>
 }
 
 /** Runs `conclave hub` with its defaults. */
@@ -33,11 +34,13 @@ export async function startHubProcess(
   let hub = await start()
   return {
     connectString: env['CONCLAVE_CONNECT']!,
+    operatorUrl: env['CONCLAVE_OPERATOR']!,
     get pid() {
       return hub.pid
     },
-    async restart() {
+    async restart(whileDown) {
       await hub.kill()
+      await whileDown?.()
       hub = await start()
     },
     async [Symbol.asyncDispose]() {
