@@ -1,13 +1,14 @@
 // @module-tag ci
 
 import { test } from 'vitest'
+import { FIRST_SEED } from '../../../../test/support/seeds.ts'
 import { CASES, checkModel } from '../support/model/check.ts'
 import { play } from '../support/model/play.ts'
 
 for (const [kind, mode, slots] of CASES) {
   const tags = kind === 'crashes' && mode === 'one leader' ? ['quick'] : []
   test(`model of the guides - agrees on histories of ${kind} with ${mode}, slots: ${slots}`, { tags }, () =>
-    checkModel([kind, mode, slots], 1, mode.startsWith('shelves') ? 1 : 2),
+    checkModel([kind, mode, slots], FIRST_SEED, mode.startsWith('shelves') ? 1 : 2),
   )
 }
 
@@ -26,3 +27,6 @@ test('model of the guides - a change in the inbox replaces a task while the lead
     'shelves and no leader',
   )
 })
+
+test("model of the guides - a flow with an order key uses the turn of its child's order key", () =>
+  checkModel(['endings', 'one leader', 1], 960_648, 2))

@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { FIRST_SEED, seeds } from '../../../../../test/support/seeds.ts'
+import { seeds } from '../../../../../test/support/seeds.ts'
 import { HISTORIES } from './histories.ts'
 import { MODES, play, type Mode } from './play.ts'
 import { MANY_SLOTS } from './slots.ts'
@@ -25,8 +25,7 @@ export async function checkModel(
   await fc.assert(
     fc.asyncProperty(HISTORIES[kind]!, history => play(history, mode, slots)),
     {
-      // Fresh seeds are opt-in, because of the open disagreement in docs/contributing/tests.md.
-      seed: process.env.CONCLAVE_SEEDS === undefined ? seed : FIRST_SEED,
+      seed,
       numRuns: seeds(count).length,
       unbiased: true,
       endOnFailure: process.env.CONCLAVE_SHRINK === undefined,

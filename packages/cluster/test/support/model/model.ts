@@ -295,6 +295,10 @@ export class Model {
   overtake(task: Task, other: Task, usesTurn: boolean): string | undefined {
     const [priority, otherPriority] = [task, other].map(({ options }) => options.priority ?? 0)
     if (task.queue === other.queue && keyOf(task) === keyOf(other)) other.overtakenBy = []
+    if (task.queue === other.queue && sharesTurn(task) && sharesTurn(other)) {
+      const orderKeys = task.queue.tasks.filter(sharesTurn).map(keyOf)
+      other.overtakenBy = other.overtakenBy.filter(key => orderKeys.includes(key))
+    }
     if (task.queue !== other.queue || priority! > otherPriority!) return undefined
     if (priority! < otherPriority!) return 'it has a lower priority'
     if (keyOf(task) === keyOf(other)) {
@@ -508,4 +512,10 @@ export class Model {
       holders.find(isLive) ?? holders.find(task => this.nowMs < task.addedAtMs + (task.options.dedupMs ?? 0))
     )
   }
+}
+
+/** Without limits per key, all order keys together get one turn beside each other key. */
+function sharesTurn({ options, queue: { settings } }: Task): boolean {
+  const hasLimits = (settings.keyConcurrency ?? settings.keyRateLimit) !== undefined
+  return !hasLimits && options.key === undefined && options.orderKey !== undefined
 }
