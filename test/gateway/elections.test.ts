@@ -106,6 +106,7 @@ test(
       .locator('.timeline title', { hasText: `${processName()}, failover: ` })
       .waitFor({ state: 'attached' })
     expect(await page.locator('.numbers').textContent()).toMatch(/Last failover\s*\d/)
+    await page.getByText(`${FOREIGN} no longer leads billing`).waitFor()
     await takePicture(page, 'elections')
     expect(await brokenRules(page)).toEqual([])
     await page.setViewportSize(PHONE)

@@ -6,7 +6,7 @@ import { duration, number, shortTime } from '../frame/format.ts'
 export function Elections({ view: { elections = [] } }: { readonly view: ClusterView }): JSX.Element | null {
   if (elections.length === 0) return null
   return (
-    <section class="elections" aria-labelledby="h-elections">
+    <section class="election-table" aria-labelledby="h-elections">
       <div class="section-head">
         <h2 id="h-elections">Elections</h2>
         <span class="note">among your programs</span>

@@ -1,36 +1,65 @@
 import type { ClusterView, Failover } from '@conclave/gateway'
 import type { JSX } from 'preact'
 import { ago, count, duration } from '../frame/format.ts'
+import { electionName } from './elections.tsx'
 
-/** The last death of a node, and what followed, with measured times. */
-export function FailoverSteps({
-  view: { failover, atMs, hasControls },
-}: {
-  readonly view: ClusterView
-}): JSX.Element {
+interface Story {
+  readonly title: string
+  readonly atMs: number
+  readonly steps: readonly { readonly kind: string; readonly afterMs: number; readonly text: string }[]
+}
+
+/** The last death of a node or change of an election's leader, with measured times. */
+export function FailoverSteps({ view }: { readonly view: ClusterView }): JSX.Element {
+  const [story] = [...ofNodes(view), ...ofElections(view)].sort((a, b) => b.atMs - a.atMs)
   return (
     <section aria-labelledby="h-steps">
       <div class="section-head">
-        <h2 id="h-steps">{failover?.wasLeader === false ? 'Last replaced worker' : 'Last failover'}</h2>
-        <span class="note">{failover === null ? '' : ago(atMs - failover.atMs)}</span>
+        <h2 id="h-steps">{story?.title ?? 'Last failover'}</h2>
+        <span class="note">{story && ago(view.atMs - story.atMs)}</span>
       </div>
-      {failover === null ? (
+      {story === undefined ? (
         <p class="note">
-          No node has died since this page was served.{hasControls && ' Kill one to see what happens.'}
+          No node has died since this page was served.{view.hasControls && ' Kill one to see what happens.'}
         </p>
       ) : (
         <ol class="steps">
-          {failover.steps.map(step => (
-            <li key={step.kind} class={{ died: 'dead', tookOver: 'leader' }[step.kind as string]}>
-              <b>{step.afterMs === 0 ? '0 ms' : duration(step.afterMs)}</b>
+          {story.steps.map(({ kind, afterMs, text }) => (
+            <li key={kind} class={{ died: 'dead', tookOver: 'leader' }[kind]}>
+              <b>{afterMs === 0 ? '0 ms' : duration(afterMs)}</b>
               <i />
-              <span>{describe(step, failover)}</span>
+              <span>{text}</span>
             </li>
           ))}
         </ol>
       )}
     </section>
   )
+}
+
+function ofNodes({ failover }: ClusterView): Story[] {
+  if (failover === null) return []
+  const steps = failover.steps.map(step => ({ ...step, text: describe(step, failover) }))
+  return [
+    { title: failover.wasLeader ? 'Last failover' : 'Last replaced worker', atMs: failover.atMs, steps },
+  ]
+}
+
+function ofElections({ elections = [] }: ClusterView): Story[] {
+  return elections.flatMap(({ path, terms }) => {
+    const [old, next] = terms.slice(-2)
+    if (next === undefined) return []
+    // A token with the scope `figures` gets no ids.
+    const steps = [
+      { kind: 'left', afterMs: 0, text: `${old?.id ?? 'the leader'} no longer leads ${electionName(path)}` },
+      {
+        kind: 'tookOver',
+        afterMs: next.tookOverInMs ?? 0,
+        text: `${next.id ?? 'the next candidate'} takes over`,
+      },
+    ]
+    return { title: 'Last failover', atMs: next.fromMs, steps }
+  })
 }
 
 function describe({ kind, nodeId, tasks = 0 }: Failover['steps'][number], { steps }: Failover): string {
