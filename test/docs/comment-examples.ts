@@ -7,10 +7,11 @@ const STEP_FUNCTIONS = ['step', 'spawn', 'map', 'sleep', 'waitFor', 'restart']
 
 /** What the examples of doc comments take for granted. */
 const SURROUNDINGS = `
-import type { Cluster, Queue, TaskContext, ZooKeeper } from 'conclave'
+import type { ClusterConnection, Queue, TaskContext, ZooKeeper } from 'conclave'
 declare global {
   const zk: ZooKeeper
-  const cluster: Cluster
+  const cluster: ClusterConnection
+  const server: import('node:http').Server
   const queue: Queue
   const { ${STEP_FUNCTIONS.join(', ')} }: TaskContext
   const open: typeof import('node:fs/promises').open

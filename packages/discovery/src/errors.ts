@@ -27,7 +27,9 @@ export const NOT_LEADER_HEADER = 'conclave-not-leader'
  */
 export class NotLeaderError extends ConclaveError {
   override readonly name = 'NotLeaderError'
+  /** The HTTP status of the response. */
   readonly statusCode = 503
+  /** Tells `fetchLeader` that the request was not processed. */
   readonly headers: Readonly<Record<string, string>> = { [NOT_LEADER_HEADER]: 'true' }
 
   constructor(serviceName: string) {

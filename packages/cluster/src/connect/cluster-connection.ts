@@ -26,13 +26,13 @@ export interface ClusterConnection<Tasks = AnyTaskModule> extends Cluster<Tasks>
    * The election at `/elections/NAME`. Operators see the host and pid of its candidates. Its `lead` resolves when the
    * connection closes.
    *
-   * @example await cluster.election('billing').lead(({ signal }) => sendBills(signal))
+   * @example await cluster.election('billing').lead(({ signal }) => runBilling(signal))
    */
   election(name: string, options?: LeaderElectionOptions): LeaderElection
   /**
    * The configuration at `/config/NAME`.
    *
-   * @example const settings = await cluster.config('shop', { schema }).watch()
+   * @example const settings = await cluster.config('shop').watch()
    */
   config<Value = unknown, Input = Value>(
     name: string,
