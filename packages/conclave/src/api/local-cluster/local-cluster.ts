@@ -11,7 +11,7 @@ import {
   type Logger,
   type OptionNames,
 } from '@conclave/core'
-import { EmbeddedEngine } from '@conclave/launcher'
+import { checkServerFolder, EmbeddedEngine } from '@conclave/launcher'
 import { readClientConfig } from '../client-config.ts'
 import { resolveTarget } from '../connect.ts'
 import { builtModule } from '../../built-module.ts'
@@ -212,6 +212,8 @@ export async function startLocalAgent(options: LocalAgentOptions): Promise<Local
           ports: options.ports,
           health: await healthOfCopies(options, folder),
         }
+  // The agent launches its copies before it has a server, and their failure could hide the cause.
+  if (target instanceof EmbeddedEngine) await checkServerFolder(target.folder)
   const stopped = new AbortController()
   const signal = AbortSignal.any([stopped.signal, ...(options.signal === undefined ? [] : [options.signal])])
   // Resolve the server before the agent does. This reports an unusable folder at once, with the server's error message.
