@@ -2,7 +2,14 @@ import { nodePlatform, tlsNetwork, type TlsOptions } from '@conclave/core'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { closeSession, ConnectionLossError, ZooKeeper } from '@conclave/client'
 import { EmbeddedServer } from '@conclave/server'
-import { FaultProxy, temporaryFolder, testCertificates, type TemporaryFolder } from '@conclave/testing'
+import {
+  eventually,
+  FaultProxy,
+  VirtualClock,
+  temporaryFolder,
+  testCertificates,
+  type TemporaryFolder,
+} from '@conclave/testing'
 
 const { authority, stranger, server: serverCertificate, client, elsewhere } = testCertificates()
 const trusting: TlsOptions = { ca: authority.cert, cert: client.cert, key: client.key }
@@ -29,6 +36,31 @@ afterAll(async () => {
 
 const short = { establishTimeoutMs: 300, sessionTimeoutMs: 4_000 }
 
+/** The wait ends only after a handshake has failed, however long that takes on a busy machine. */
+async function refusalOf(connectString: string, network: typeof nodePlatform.network) {
+  const clock = new VirtualClock()
+  let hasFailed = false
+  const connect: typeof network.connect = (...args) => {
+    const connection = network.connect(...args)
+    const start = connection.start.bind(connection)
+    connection.start = handler =>
+      start({
+        onConnect: () => handler.onConnect?.(),
+        onData: data => handler.onData(data),
+        onClose: error => {
+          hasFailed = true
+          handler.onClose(error)
+        },
+      })
+    return connection
+  }
+  const platform = { clock, network: { ...network, connect } }
+  const refusal = ZooKeeper.connect(connectString, { ...short, platform }).catch(error => error)
+  await eventually(() => hasFailed)
+  await clock.advance(short.sessionTimeoutMs)
+  return refusal
+}
+
 describe('tls', () => {
   test('session - it works over TLS with both sides proven', async () => {
     const zk = await ZooKeeper.connect(server.connectString, { tls: trusting })
@@ -47,24 +79,23 @@ describe('tls', () => {
     const { port } = other.endpoint
     // With this lookup, every name leads to this host.
     const lookup = (): Promise<readonly string[]> => Promise.resolve(['127.0.0.1'])
-    const connect = (host: string, establishTimeoutMs: number): Promise<ZooKeeper> =>
-      ZooKeeper.connect(`${host}:${port}`, {
-        establishTimeoutMs,
-        platform: { network: { ...tlsNetwork(trusting), lookup } },
-      })
-    const zk = await connect('elsewhere.example', 60_000)
+    const everywhere = { ...tlsNetwork(trusting), lookup }
+    const zk = await ZooKeeper.connect(`elsewhere.example:${port}`, {
+      establishTimeoutMs: 60_000,
+      platform: { network: everywhere },
+    })
     await zk.close()
-    await expect(connect('127.0.0.1', 1_000)).rejects.toThrow(/does not match certificate/)
-    await expect(connect('localhost', 1_000)).rejects.toThrow(/does not match certificate/)
+    for (const host of ['127.0.0.1', 'localhost'])
+      expect((await refusalOf(`${host}:${port}`, everywhere)).message).toMatch(/does not match certificate/)
   })
 
   test.each([
     ['an authority that is not known', { ...trusting, ca: stranger.cert }],
     ['no certificate of the client', { ca: authority.cert }],
   ])('refusal - %s: the error says that no server could be reached, and why', async (_, tls) => {
-    const connecting = ZooKeeper.connect(server.connectString, { ...short, tls })
-    await expect(connecting).rejects.toBeInstanceOf(ConnectionLossError)
-    await expect(connecting).rejects.toThrow(/no ZooKeeper server could be reached: ./)
+    const error = await refusalOf(server.connectString, tlsNetwork(tls))
+    expect(error).toBeInstanceOf(ConnectionLossError)
+    expect(error.message).toMatch(/no ZooKeeper server could be reached: ./)
   })
 
   test('renewal - a function is asked for each connection, and the session goes on', async () => {
