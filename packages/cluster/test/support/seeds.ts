@@ -3,8 +3,8 @@ import { seededRandom } from '@conclave/testing'
 import { seeds } from '../../../../test/support/seeds.ts'
 
 /** Calls `run` with the random numbers of each seed. An error names its seed. */
-export function forEachSeed(run: (random: () => number) => void, count = 100): void {
-  for (const seed of seeds(count)) {
+export function forEachSeed(run: (random: () => number) => void, count = 100, kept: number[] = []): void {
+  for (const seed of seeds(count, kept)) {
     const random = seededRandom(seed)
     try {
       run(() => random.float())

@@ -13,6 +13,9 @@ export class SimulatedFleet {
   nowMs = 0
   target: FleetTarget
   isBusy = false
+  /** Whether the load has made the fleet shrink, and then grow. */
+  hasSeenWave = false
+  #hasShrunk = false
   readonly #random: () => number
   #leader = new FleetMachine()
   #leaderPausedUntilMs = 0
@@ -44,7 +47,11 @@ export class SimulatedFleet {
     }))
     this.#step({ type: 'settings', settings: { target: this.target, drained: [] } })
     this.#step({ type: 'agents', agents })
+    const before = this.#leader.inspect().size
     this.#step({ type: 'load', needed: this.isBusy ? this.target.max : 0, occupied: new Set() })
+    const change = before === undefined ? 0 : this.#leader.inspect().size! - before
+    this.#hasShrunk ||= change < 0
+    this.hasSeenWave ||= this.#hasShrunk && change > 0
   }
 
   /** Causes a random fault. */
