@@ -3,14 +3,21 @@ import { randomUUID } from 'node:crypto'
 import { sleep } from '../../clock.ts'
 import { nodeClock } from '../node-clock.ts'
 import { AGENT_LINK_VARIABLE } from './agent-link.ts'
+import { readsFromPeer } from './pipelines.ts'
 import { processGroups, signalProcess } from './process-groups.ts'
 import { canListProcesses, listProcesses, readOrEmpty, readStat, type Stat } from './process-list.ts'
+import { usageByGroup, usageOfProcesses, type ProcessUsage } from './process-usage.ts'
 
 /** Lists the families of a process. There are several if an agent runs an agent. An empty value leaves them all. */
 const FAMILY_VARIABLE = 'CONCLAVE_FAMILY'
 
 /** A process that survives SIGKILL for this long hangs in the kernel, or belongs to another user. */
 const MAX_KILL_MS = 5_000
+
+/** The reader of a pipeline has this long to pass on the last output of its writer. */
+const FLUSH_MS = 1_000
+
+type MarkedStat = Stat & { readonly marks: string | undefined }
 
 /**
  * Reads the group, and waits. If its input ends without a further line, the owner has died. The group then gets SIGTERM after
@@ -47,6 +54,19 @@ export class ProcessFamily {
   readonly #startTicks: number
   /** These processes have got SIGTERM. Many programs end at once at the second one. */
   readonly #asked = new Set<number>()
+  /** When each reader of a pipeline was last seen with a live writer. */
+  readonly #fedAtMs = new Map<number, number>()
+
+  /** Measures all families with one pass over the system's processes. An entry is absent if the system cannot tell. */
+  static async measure(families: readonly ProcessFamily[]): Promise<(ProcessUsage | undefined)[]> {
+    if (families.length === 0 || !processGroups().hasSignals) return []
+    if (!canListProcesses()) {
+      const groups = await usageByGroup()
+      return families.map(({ child }) => groups.get(child.pid!))
+    }
+    const all = listSince(Math.min(...families.map(family => family.#startTicks)))
+    return families.map(family => all && usageOfProcesses(family.#membersAmong(all)))
+  }
 
   /** After the death of this process, the child has `noticeSeconds` to end by itself. */
   constructor(
@@ -84,6 +104,9 @@ export class ProcessFamily {
     const members = this.#isChildRunning ? [{ pid: this.child.pid!, parent: 0 }] : this.#members()
     for (const { pid, parent } of members) {
       if (this.#asked.has(pid) || members.some(each => each.pid === parent)) continue
+      // The writer of a pipeline would die of EPIPE if its reader ended first.
+      if (readsFromPeer(pid, members)) this.#fedAtMs.set(pid, nodeClock.nowMs())
+      if (nodeClock.nowMs() - (this.#fedAtMs.get(pid) ?? -Infinity) < FLUSH_MS) continue
       this.#asked.add(pid)
       this.#send(pid, 'SIGTERM')
       // A stopped process handles SIGTERM only after it continues.
@@ -124,17 +147,26 @@ export class ProcessFamily {
   #members(): readonly Pick<Stat, 'pid' | 'parent'>[] {
     const { pid } = this.child
     if (pid === undefined) return []
-    const all = this.#canSearch ? listProcesses() : undefined
+    const all = this.#canSearch ? listSince(this.#startTicks) : undefined
     if (all === undefined) return this.#send(-pid, 0) ? [{ pid: -pid, parent: 0 }] : []
-    const younger = all
-      .filter(({ startTicks }) => startTicks >= this.#startTicks)
-      .map(stat => ({ ...stat, marks: readMarks(stat.pid) }))
+    return this.#membersAmong(all)
+  }
+
+  #membersAmong(all: readonly MarkedStat[]): readonly Stat[] {
+    const { pid } = this.child
+    const younger = all.filter(({ startTicks }) => startTicks >= this.#startTicks)
     const members = new Set(younger.filter(each => each.session === pid || each.marks?.includes(this.#mark)))
     // A program may clear the environment of its children. The loop also visits what it adds.
     for (const member of members)
       for (const each of younger) if (each.parent === member.pid && each.marks !== '') members.add(each)
     return [...members]
   }
+}
+
+function listSince(ticks: number): readonly MarkedStat[] | undefined {
+  return listProcesses()
+    ?.filter(({ startTicks }) => startTicks >= ticks)
+    .map(stat => ({ ...stat, marks: readMarks(stat.pid) }))
 }
 
 function readMarks(pid: number): string | undefined {

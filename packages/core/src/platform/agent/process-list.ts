@@ -10,6 +10,8 @@ export interface Stat {
   readonly group: number
   readonly session: number
   readonly startTicks: number
+  /** The CPU time of the process, and of the children that it has reaped. */
+  readonly cpuTicks: number
 }
 
 export function canListProcesses(): boolean {
@@ -47,6 +49,7 @@ export function readStat(pid: string): Stat | undefined {
     group: numbers[1]!,
     session: numbers[2]!,
     startTicks: numbers[18]!,
+    cpuTicks: numbers.slice(10, 14).reduce((sum, ticks) => sum + ticks, 0),
   }
 }
 
