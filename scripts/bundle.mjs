@@ -65,6 +65,7 @@ const PROGRAMS = new Map([
         entryPoints: [
           'bin.js',
           'api/local-cluster/node-main.js',
+          'api/stable-port/proxy-thread.js',
           'cli/guard/guard.js',
           // The system tests call `main` many times in one process.
           'cli/main.js',

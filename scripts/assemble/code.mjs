@@ -21,6 +21,7 @@ const STARTED = [
   'conclave/dist/program/guard.js',
   'conclave/dist/program/lesson-instance.js',
   'conclave/dist/program/node-main.js',
+  'conclave/dist/program/proxy-thread.js',
   'server/dist/program/bin.cjs',
   'server/dist/program/log-worker.js',
   'server/dist/storage/log-thread/log-worker.js',

@@ -140,11 +140,37 @@ test.each([[['npm', 'start']], [['sh', '-c', 'node app.cjs; true']]])(
   },
 )
 
+test('stop - the readers of a pipeline outlive its writer', async () => {
+  const { conclave, untilUp } = await open({
+    'app.cjs': `${web('')} process.once('SIGTERM', () => setTimeout(() => process.stdout.write('finished\\n', () => process.exit()), 1500))`,
+  })
+  const up = conclave([
+    'up',
+    '-n',
+    '1',
+    '--name',
+    'a',
+    '--check',
+    'tcp://127.0.0.1:$PORT',
+    '--',
+    'sh',
+    '-c',
+    'node app.cjs | cat | sort',
+  ])
+  await untilUp(1)
+  await up.terminate()
+  expect(up.stdout).toBe('a.0 | finished\n')
+})
+
 test.each([
   ['-- no-such-program', 127, "cannot start 'no-such-program'"],
   ['-- true', 1, 'the last time, it ended with exit code 0'],
   ['--slots 2 -- true', 2, '--slots is for nodes'],
   ['--check http://127.0.0.1:/health -- true', 2, 'single quotes'],
+  ['--name a/b -- true', 2, "'a/b' cannot be the name of a program"],
+  ['--listen 65536 -- true', 2, 'a port from 1 to 65535'],
+  ['--listen 3000', 2, '--listen needs a program'],
+  ['--trust-proxy -- true', 2, 'need --listen'],
   ['tasks.js', 2, 'put -- before a program'],
 ])('refusal - up %s', async (words, code, text) => {
   const up = (await open()).conclave(`up -n 1 ${words}`)

@@ -1,11 +1,18 @@
 import { checkOptions, UsageError, type OptionNames } from '@conclave/core'
 import type { HealthOptions } from '@conclave/discovery'
+import { checkProgramName } from '../base/znodes/program-records.ts'
 import type { ClusterOptions } from '../connect/options.ts'
 import type { HealerOptions } from './healer-machine.ts'
 import type { NodeCommand, NodeProgram } from './node-process.ts'
+import { checkStablePort, type OpenStablePort, type StablePortOptions } from './stable-port.ts'
 
 /** The options of every agent. The connection options apply to the agent's own session. */
 export interface AgentSettings extends ClusterOptions {
+  /**
+   * The name of the program, such as `web`. Agents with the same name scale and restart together, and label each line of their
+   * copies' output. Default: the agent belongs to the cluster's unnamed program.
+   */
+  readonly name?: string | undefined
   /** How many copies to keep alive on this host. */
   readonly nodes: number
   /** The name of the agent's znode. Default: the host name, the pid and a random part. */
@@ -25,6 +32,12 @@ export interface AgentSettings extends ClusterOptions {
    * got, because other programs may have a fixed port.
    */
   readonly overlap?: boolean | undefined
+  /** The agent gracefully replaces a copy whose processes have more resident memory than this. Not on Windows. Default: no limit. */
+  readonly maxMemoryBytes?: number | undefined
+  /** Serves HTTP on one port, and forwards each request to a healthy copy. Default: no such port. */
+  readonly listen?: StablePortOptions | undefined
+  /** The package `conclave` provides the proxy. @internal */
+  readonly openStablePort?: OpenStablePort | undefined
 }
 
 /** The options of an agent that runs a JavaScript module. */
@@ -34,7 +47,11 @@ export interface AgentOptions extends NodeProgram, AgentSettings {}
 export interface CommandAgentOptions extends NodeCommand, AgentSettings {}
 
 const OPTIONS: OptionNames<AgentOptions & CommandAgentOptions> = {
+  name: true,
   nodes: true,
+  maxMemoryBytes: true,
+  listen: true,
+  openStablePort: true,
   agentId: true,
   graceMs: true,
   healing: true,
@@ -68,7 +85,8 @@ const OPTIONS: OptionNames<AgentOptions & CommandAgentOptions> = {
 /** Throws `UsageError`. */
 export function checkAgentOptions(options: Partial<AgentOptions & CommandAgentOptions>): void {
   checkOptions('startAgent', options, OPTIONS)
-  const { command, program, args, execArgv, health, ports, healing } = options
+  const { command, program, args, execArgv, health, ports, healing, name, maxMemoryBytes, listen } = options
+  checkProgramName(name)
   if (command === undefined ? program === undefined : (program ?? args ?? execArgv) !== undefined)
     throw new UsageError('an agent needs either `command`, or `program` with its `args` and `execArgv`')
   if (
@@ -82,4 +100,12 @@ export function checkAgentOptions(options: Partial<AgentOptions & CommandAgentOp
     throw new UsageError('ports must be [first, last], with numbers from 1 to 65535')
   if (!((healing?.startTimeoutMs ?? 1) > 0))
     throw new UsageError('healing.startTimeoutMs must be a number of milliseconds above 0')
+  if (maxMemoryBytes !== undefined && !(maxMemoryBytes >= 2 ** 20))
+    throw new UsageError(`maxMemoryBytes is ${maxMemoryBytes}; it must be a number of bytes from 1 MB`)
+  if (maxMemoryBytes !== undefined && process.platform === 'win32')
+    throw new UsageError('a memory limit needs Linux or macOS')
+  if (listen === undefined) return
+  checkStablePort(listen)
+  if (options.openStablePort === undefined)
+    throw new UsageError("listen needs the startAgent of the package 'conclave'")
 }

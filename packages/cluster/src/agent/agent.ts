@@ -12,6 +12,7 @@ import {
   messageOf,
   nodePlatform,
   orAborted,
+  sleep,
   UsageError,
   uuid,
   withFields,
@@ -29,19 +30,22 @@ import {
   type RestartAnswer,
   type AgentRestartOptions,
 } from '../operations/fleet/restart-request.ts'
-import { shareOf } from '../operations/fleet/shares.ts'
-import type { StoredAgent } from '../base/members/agent-record.ts'
+import { shareOf, type FleetState } from '../operations/fleet/shares.ts'
+import { encodeAgentRecord, type StoredAgent } from '../base/members/agent-record.ts'
 import { ensureCluster } from '../base/znodes/access.ts'
-import { decodePlan } from '../base/znodes/fleet-records.ts'
+import { decodePlan, NO_PLAN } from '../base/znodes/fleet-records.ts'
 import { ClusterLayout } from '../base/znodes/layout.ts'
 import type { AgentEvents, AgentNode } from './agent-events.ts'
 import { checkAgentOptions, type AgentOptions, type CommandAgentOptions } from './agent-options.ts'
-import { CopyPorts, isListening } from './copy-ports.ts'
+import { CopyPorts, findListener } from './copy-ports.ts'
 import type { CopySessions } from './copy-sessions.ts'
+import { MEMORY_INTERVAL_MS, MemoryLimit } from './memory-limit.ts'
 import { isCommand } from './node-process.ts'
 import { Replicas } from './replicas.ts'
 import { StartTimeout } from './readiness.ts'
 import { RollingRestart } from './rolling-restart.ts'
+import type { StablePort } from './stable-port.ts'
+import { USAGE_INTERVAL_MS, UsageMeter } from './usage-meter.ts'
 
 /**
  * Starts an agent, which keeps `nodes` copies of `command` or `program` alive on this host. It closes the sessions of each copy
@@ -69,6 +73,7 @@ export class Agent {
   readonly #places: Replicas
   readonly #ports: CopyPorts
   readonly #startTimeout: StartTimeout
+  readonly #usage: UsageMeter
   readonly #lifecycle = new Lifecycle('the agent')
   /** Aborts when `close` begins. */
   readonly #closing = new AbortController()
@@ -84,6 +89,9 @@ export class Agent {
   #registration: PersistentNode | undefined
   /** Set if the copies need not be nodes. There may be no leader then, so the agent computes its own share. */
   #fleet: FleetView | undefined
+  #stablePort: StablePort | undefined
+  #publishedRecord: string | undefined
+  #hasOldLeader = false
   #lastRestart: Promise<unknown> = Promise.resolve()
   #restartAnswer: RestartAnswer | undefined
 
@@ -101,6 +109,7 @@ export class Agent {
     setMaxListeners(0, this.#closed.signal)
     this.#ports = new CopyPorts(options.ports)
     this.#startTimeout = new StartTimeout(options.healing?.startTimeoutMs)
+    this.#usage = new UsageMeter(this.#platform.clock)
     this.#places = new Replicas({
       options,
       cluster: this.#layout.cluster,
@@ -109,7 +118,8 @@ export class Agent {
       folder: new WorkingFolder(),
       ports: this.#ports,
       startTimeout: this.#startTimeout,
-      isListening: port => isListening(port, this.#zk?.localAddress),
+      findListener: port => findListener(port, this.#zk?.localAddress),
+      stablePort: () => this.#stablePort,
       hasServers: () => this.#zk?.state === 'connected',
       endSessions: sessions => this.#endSessions(sessions),
       onChange: () => this.#onChange(),
@@ -119,23 +129,24 @@ export class Agent {
   /** Starts the copies, and resolves when the agent is registered. */
   async start(signal?: AbortSignal): Promise<void> {
     this.#lifecycle.start()
+    const { listen, openStablePort, name } = this.#options
+    if (listen !== undefined)
+      this.#stablePort = await this.#unlessClosed(openStablePort!(listen, this.#logger))
+    void this.#watchUsage()
     // A command must not run on a drained host. Nodes get no work there, so they start at once.
     if (isCommand(this.#options)) this.#plannedSize = 0
     this.scale(this.#options.nodes)
-    const zk = await ZooKeeper.connect(this.#options.connect, {
+    const connecting = ZooKeeper.connect(this.#options.connect, {
       ...sessionOptions(this.#options),
       establishTimeoutMs: this.#options.outageMs,
       // Without a logger, the client's warnings go to the process.
       logger: this.#options.logger && this.#logger,
       signal,
     })
-    if (this.#lifecycle.state !== 'started') {
-      await zk.close()
-      throw new ClosedError('the agent')
-    }
+    const zk = await this.#unlessClosed(connecting)
     this.#zk = zk
     await orAborted(this.#register(zk), signal)
-    if (isCommand(this.#options)) await orAborted(this.#followFleet(zk), signal)
+    if (isCommand(this.#options) || name !== undefined) await orAborted(this.#followFleet(zk), signal)
     else this.#followPlan(zk).catch(this.#warn('the agent cannot follow the plan'))
     serveRestarts(zk, this.#layout, {
       agentId: this.id,
@@ -144,6 +155,39 @@ export class Agent {
       answer: answer => ((this.#restartAnswer = answer), this.#onChange()),
     }).catch(this.#warn('the agent cannot take requests to restart'))
     await Promise.all(this.#places.running.map(({ spawned }) => spawned))
+  }
+
+  async #unlessClosed<Resource extends { close(): Promise<void> }>(
+    opening: Promise<Resource>,
+  ): Promise<Resource> {
+    const resource = await opening
+    if (this.#lifecycle.state === 'started') return resource
+    await resource.close()
+    throw new ClosedError('the agent')
+  }
+
+  async #watchUsage(): Promise<void> {
+    const { maxMemoryBytes: maxBytes } = this.#options
+    const { signal } = this.#closing
+    const limit =
+      maxBytes === undefined
+        ? undefined
+        : new MemoryLimit(this.#places, {
+            maxBytes,
+            logger: this.#logger,
+            replaceBeside: (copy, problem) =>
+              this.#newRestart({ trialMs: 0 })
+                .replaceBeside(copy, problem)
+                .catch(this.#warn('a copy stops before its successor is up')),
+          })
+    const intervalMs = limit === undefined ? USAGE_INTERVAL_MS : MEMORY_INTERVAL_MS
+    for (let pauseMs = MEMORY_INTERVAL_MS; ; pauseMs = intervalMs) {
+      await sleep(this.#platform.clock, pauseMs, signal).catch(() => {})
+      if (signal.aborted) return
+      const memory = await this.#usage.sample(this.#places.running)
+      limit?.enforce(memory)
+      this.#onChange()
+    }
   }
 
   /** An agent of nodes keeps working if the registration fails. Only the cluster status is incomplete. */
@@ -179,13 +223,27 @@ export class Agent {
   }
 
   async #followFleet(zk: ZooKeeper): Promise<void> {
-    this.#fleet = new FleetView(zk, this.#layout)
+    this.#fleet = new FleetView(zk, this.#layout, this.#options.name)
     await this.#fleet.start(state => {
+      this.#warnOfOldLeader(state)
       // Between two sessions, the agent is not in the list.
       const self = state.agents.find(({ agentId }) => agentId === this.id)
       if (self !== undefined) this.#plan(shareOf(self, this.size, state), state.settings.drained)
     }, this.#warn('the settings of the fleet are not applied'))
     this.#onChange()
+  }
+
+  #warnOfOldLeader({ plan, hasCandidates }: FleetState): void {
+    const isOld = hasCandidates && plan !== NO_PLAN && plan.programs === undefined
+    if (isOld && !this.#hasOldLeader && this.#options.name !== undefined)
+      this.#logger.log(
+        'warn',
+        'the leader is older than 0.7.0, so it neither shows nor autoscales named programs',
+        {
+          advice: 'upgrade the hub or the nodes',
+        },
+      )
+    this.#hasOldLeader = isOld
   }
 
   #plan(size: number | undefined, drained: readonly string[]): void {
@@ -225,17 +283,24 @@ export class Agent {
 
   async #restart(options: AgentRestartOptions): Promise<void> {
     checkOptions('restart', options, { trialMs: true, signal: true })
+    await this.#newRestart(options)
+      .run()
+      .catch((error: unknown) => {
+        if (!this.#closing.signal.aborted) throw error
+      })
+    this.#places.history.onDeployed()
+    this.#onChange()
+  }
+
+  #newRestart(options: AgentRestartOptions): RollingRestart {
     const closing = this.#closing.signal
-    const restart = new RollingRestart(this.#places, {
+    return new RollingRestart(this.#places, {
       clock: this.#platform.clock,
       trialMs: trialOf(options),
       startTimeoutMs: this.#startTimeout.ms,
-      isListening: port => isListening(port, this.#zk?.localAddress),
+      isListening: async port => (await findListener(port, this.#zk?.localAddress)) !== undefined,
       canOverlap: listens => this.#ports.hasSpare && (this.#options.overlap ?? listens),
       signal: AbortSignal.any([closing, options.signal ?? closing]),
-    })
-    await restart.run().catch((error: unknown) => {
-      if (!closing.aborted) throw error
     })
   }
 
@@ -270,6 +335,7 @@ export class Agent {
     return this.#lifecycle.close(async () => {
       this.#closing.abort(new ClosedError('the agent'))
       await this.#places.close()
+      await this.#stablePort?.close()
       this.#closed.abort(new ClosedError('the agent'))
       // The znode of the agent disappears with the session.
       await this.#zk?.close()
@@ -299,12 +365,16 @@ export class Agent {
       this.#places.running.some(({ isHealthy, member }) => isHealthy && member === undefined)
     )
       this.#followFleet(this.#zk!).catch(this.#warn('the agent cannot follow the plan'))
+    const record = this.#record()
+    if (record === this.#publishedRecord) return
+    this.#publishedRecord = record
     // The registration reports refusals itself.
-    this.#registration.setData(this.#record()).catch(() => {})
+    this.#registration.setData(record).catch(() => {})
   }
 
   #record(): string {
     const record: StoredAgent = {
+      program: this.#options.name,
       host: hostname(),
       pid: process.pid,
       capacity: availableParallelism(),
@@ -312,7 +382,9 @@ export class Agent {
       copies: this.#places.describe(),
       furtherNodes: this.#places.furtherNodes(),
       runsService: isCommand(this.#options) || this.#fleet !== undefined,
+      onlyServes: this.#places.onlyServes,
+      health: { ...this.#places.health(), ...this.#usage.total },
     }
-    return JSON.stringify({ ...record, restart: this.#restartAnswer })
+    return encodeAgentRecord(record, this.#restartAnswer)
   }
 }

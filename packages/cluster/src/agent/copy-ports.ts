@@ -69,15 +69,15 @@ async function bindBriefly(port: number): Promise<number> {
   return listener.endpoint.port
 }
 
-/** Whether the port accepts connections on a loopback address, or on this host's `address`. */
-export async function isListening(port: number, address = '127.0.0.1'): Promise<boolean> {
+/** Returns the address on which the port accepts connections: a loopback address, or this host's `address`. */
+export async function findListener(port: number, address = '127.0.0.1'): Promise<string | undefined> {
   for (const host of new Set(['127.0.0.1', '::1', address])) {
     try {
       await tcpCheck(host, port)(abortAfter(nodePlatform.clock, PROBE_TIMEOUT_MS), nodePlatform)
-      return true
+      return host
     } catch {
       // A program may listen on only one of them.
     }
   }
-  return false
+  return undefined
 }

@@ -7,16 +7,19 @@ import {
   type AgentLinks,
   type Logger,
   type Platform,
+  type ProcessFamily,
   type WorkingFolder,
 } from '@conclave/core'
 import { HealthMonitor } from '@conclave/discovery'
 import type { AgentMessage } from './agent-messages.ts'
 import type { AgentOptions, CommandAgentOptions } from './agent-options.ts'
 import type { CopyPorts } from './copy-ports.ts'
+import { CopyRoute } from './copy-route.ts'
 import { CopySessions } from './copy-sessions.ts'
 import { FreezeWatch } from './freeze-watch.ts'
 import { isCommand, NodeProcess, type NodeExit } from './node-process.ts'
 import { Stage, whyNotUp, type StartTimeout } from './readiness.ts'
+import type { StablePort } from './stable-port.ts'
 
 /** What all copies of an agent share. */
 export interface CopyContext {
@@ -27,7 +30,8 @@ export interface CopyContext {
   readonly folder: WorkingFolder
   readonly ports: CopyPorts
   readonly startTimeout: StartTimeout
-  readonly isListening: (port: number) => Promise<boolean>
+  readonly findListener: (port: number) => Promise<string | undefined>
+  readonly stablePort: () => StablePort | undefined
   readonly hasServers: () => boolean
   readonly onChange: (copy: Copy) => void
   /** The copy is frozen, or hangs in its start. */
@@ -51,9 +55,13 @@ export class Copy {
   readonly place: number
   readonly sessions = new CopySessions()
   readonly startedAtMs: number
+  /** Set if the agent has a stable port. */
+  readonly route: CopyRoute | undefined
   state: 'starting' | 'up' | 'down' = 'starting'
   wasUp = false
   isStopping = false
+  /** The agent has stopped the copy without a fault of the copy, so its exit is no failure. */
+  isDismissed = false
   stage: Stage = Stage.runs
   port: number | undefined
   /** Set once the copy is a member of a cluster. */
@@ -89,6 +97,12 @@ export class Copy {
     this.#context = context
     this.#times = isCommand(context.options) ? TIMES.command : TIMES.module
     this.#freeze = new FreezeWatch(context.options.healing?.maxSilenceMs)
+    const port = context.stablePort()
+    this.route = port && new CopyRoute(port, context.platform.clock, () => context.onChange(this))
+  }
+
+  get family(): ProcessFamily | undefined {
+    return this.#process?.family
   }
 
   get pid(): number | undefined {
@@ -126,6 +140,7 @@ export class Copy {
         clock: platform.clock,
         folder,
         variables: { ...this.#variables(), [AGENT_LINK_VARIABLE]: links.address },
+        label: options.name && `${options.name}.${this.place}`,
         askByLink: () => links!.askToEnd(),
         onMessage: message => this.#onMessage(message, this),
       })
@@ -138,22 +153,32 @@ export class Copy {
       this.#endWatch()
       this.#spawned.resolve()
       await links?.close(LAST_MESSAGES_MS)
+      this.route?.endHeartbeats()
       if (this.port !== undefined) ports.free(this.port)
       this.state = 'down'
     }
   }
 
-  stop(): void {
+  /** With a `problem`, the stop counts as a failure. */
+  stop(problem?: string): void {
     if (this.isStopping || this.state === 'down') return
+    this.problem = problem ?? this.problem
+    this.isDismissed = problem === undefined
     this.isStopping = true
     this.#endWatch()
-    const { options, logger } = this.#context
-    if (this.#process?.stop(options.graceMs ?? this.#times.graceMs) === false && this.wasUp)
-      logger.log(
+    const graceMs = this.#context.options.graceMs ?? this.#times.graceMs
+    if (this.route === undefined) this.#askToEnd(graceMs)
+    // This also takes the copy out of the routes, which must precede the drain.
+    this.#context.onChange(this)
+    void this.route?.drain(graceMs).then(() => this.#askToEnd(graceMs))
+  }
+
+  #askToEnd(graceMs: number): void {
+    if (this.#process?.stop(graceMs) === false && this.wasUp)
+      this.#context.logger.log(
         'warn',
         'a copy was killed, because Windows lets the agent ask only programs that use Conclave to stop',
       )
-    this.#context.onChange(this)
   }
 
   kill(): void {
@@ -182,9 +207,9 @@ export class Copy {
 
   #watch(): void {
     this.#monitor?.on('checked', ({ isHealthy, problem }) => {
+      this.route?.setDoubt('failedCheck', problem !== undefined)
       if (isHealthy || this.state !== 'up') return this.#reach(Stage.runs)
-      this.problem = `a check fails: ${problem}`
-      this.stop()
+      this.stop(`a check fails: ${problem}`)
     })
     void this.#monitor?.start()
     Promise.all([this.#watchStart(), this.#watchForFreeze()]).catch((error: unknown) => {
@@ -199,7 +224,7 @@ export class Copy {
   }
 
   async #watchStart(): Promise<void> {
-    const { platform, startTimeout, hasServers, isListening, onStuck } = this.#context
+    const { platform, startTimeout, hasServers, findListener, onStuck } = this.#context
     const { signal } = this.#ending
     const limitMs = startTimeout.ms
     for (let ageMs = 0; this.#startMs < limitMs;) {
@@ -209,8 +234,10 @@ export class Copy {
       ageMs += pauseMs
       // Without servers, another copy would get no further.
       if (hasServers()) this.#startMs += pauseMs
-      const needsProbe = this.stage < Stage.listens && this.#joiner === undefined
-      const listens = needsProbe && (await isListening(this.port!))
+      const needsProbe = this.#lacksEndpoint || (this.stage < Stage.listens && this.#joiner === undefined)
+      const host = needsProbe ? await findListener(this.port!) : undefined
+      const listens = host !== undefined
+      if (listens && this.route !== undefined) this.route.endpoint = { host, port: this.port! }
       signal.throwIfAborted()
       this.#hasSettled = ageMs >= Math.min(this.#times.settleMs, limitMs)
       this.#reach(listens ? Stage.listens : Stage.runs)
@@ -225,14 +252,23 @@ export class Copy {
   }
 
   async #watchForFreeze(): Promise<void> {
-    do await sleep(this.#context.platform.clock, ALIVE_MS, this.#ending.signal)
-    while (!this.#freeze.check(this.#isStopped()))
+    for (let isFrozen = false; !isFrozen;) {
+      await sleep(this.#context.platform.clock, ALIVE_MS, this.#ending.signal)
+      const isStopped = this.#isStopped()
+      this.route?.setDoubt('stopped', isStopped)
+      isFrozen = this.#freeze.check(isStopped)
+    }
     this.frozenForMs = this.#freeze.maxSilenceMs
     this.problem = `it was frozen for ${this.frozenForMs} ms`
     this.#context.onStuck(this)
   }
 
+  get #lacksEndpoint(): boolean {
+    return this.route !== undefined && this.route.endpoint === undefined
+  }
+
   #whyNotUp(): string | undefined {
+    if (this.#lacksEndpoint) return `it does not listen on port ${this.port}, which it got in PORT`
     return whyNotUp({
       stage: this.stage,
       expected: this.#expected(),
@@ -265,6 +301,7 @@ export class Copy {
       case 'alive':
         // A module promises heartbeats only by opening its channel.
         if (thread === this || isCommand(options)) this.#freeze.onHeartbeat(thread)
+        if (this.#freeze.isOldest(thread)) this.route?.onHeartbeat()
         return
       case 'mayBlock':
         this.#freeze.maxSilenceMs = Math.max(this.#freeze.maxSilenceMs, message.forMs)
@@ -309,6 +346,7 @@ export class Copy {
 
   #onThreadEnded(thread: object): void {
     this.sessions.onThreadEnded(thread)
+    if (this.#freeze.isOldest(thread)) this.route?.endHeartbeats()
     this.#freeze.onEnded(thread)
     if (thread === this.#joiner) this.#joiner = undefined
     if (this.#elections.delete(thread)) this.#context.onChange(this)

@@ -20,6 +20,12 @@ export class FreezeWatch {
     this.#silentChecks.set(sender, 0)
   }
 
+  /** Whether this process's heartbeats speak for the copy. */
+  isOldest(sender: object): boolean {
+    const [oldest] = this.#silentChecks.keys()
+    return sender === oldest
+  }
+
   onEnded(sender: object): void {
     this.#silentChecks.delete(sender)
   }

@@ -1,4 +1,5 @@
 import { fork } from 'node:child_process'
+import type { Socket } from 'node:net'
 import {
   ProcessFamily,
   processGroups,
@@ -8,6 +9,7 @@ import {
   type WorkingFolder,
 } from '@conclave/core'
 import { AGENT_ENVIRONMENT_VARIABLE, parseAgentMessage, type AgentMessage } from './agent-messages.ts'
+import { LabelledOutput } from './labelled-output.ts'
 
 /** How to start the process of a node. */
 export interface NodeProgram {
@@ -39,6 +41,8 @@ export interface NodeProcessOptions {
   readonly clock: Clock
   readonly folder: WorkingFolder
   readonly variables: NodeJS.ProcessEnv
+  /** Marks each line of output. Without a label, the copy inherits the agent's file descriptors. */
+  readonly label: string | undefined
   /** See `AgentLinks.askToEnd`. */
   readonly askByLink: () => boolean
   /** Receives the messages of a module's IPC channel. */
@@ -51,6 +55,8 @@ export function isCommand(program: NodeProgram | NodeCommand): program is NodeCo
 
 /** No event reports the end of a grandchild. */
 const POLL_MS = 50
+/** The pipes of dead processes close at once. */
+const LAST_OUTPUT_MS = 100
 
 /** The processes of one copy. */
 export class NodeProcess {
@@ -68,6 +74,11 @@ export class NodeProcess {
     this.#askByLink = options.askByLink
     this.family = startFamily(program, options)
     const { child } = this.family
+    const sinks = [isCommand(program) ? 'stdout' : 'stderr', 'stderr'] as const
+    const outputs = [child.stdout, child.stderr].flatMap((pipe, index) =>
+      // A daemon that has left the family may keep the pipe open for ever.
+      pipe ? new LabelledOutput((pipe as Socket).unref(), process[sinks[index]!], options.label!) : [],
+    )
     child.on('message', message => {
       const parsed = parseAgentMessage(message)
       if (parsed !== undefined) options.onMessage(parsed)
@@ -81,7 +92,10 @@ export class NodeProcess {
       while (isCommand(program) && this.#grace !== undefined && this.#askToEnd())
         await sleep(this.#clock, POLL_MS)
       this.#endGrace()
-      return { exit, hasSurvivors: !(await this.family.close()) }
+      const hasSurvivors = !(await this.family.close())
+      for (const output of outputs) output.flush()
+      await Promise.all(outputs.map(({ ended }) => Promise.race([ended, sleep(this.#clock, LAST_OUTPUT_MS)])))
+      return { exit, hasSurvivors }
     })
   }
 
@@ -113,10 +127,12 @@ export class NodeProcess {
 
 function startFamily(
   program: NodeProgram | NodeCommand,
-  { folder, variables }: NodeProcessOptions,
+  { folder, variables, label }: NodeProcessOptions,
 ): ProcessFamily {
   const cwd = folder.forChild()
-  const inherited = { ...process.env, ...variables, ...program.env }
+  const pipe = label === undefined ? undefined : 'pipe'
+  // Python would hold back its output to a pipe.
+  const inherited = { ...(pipe && { PYTHONUNBUFFERED: '1' }), ...process.env, ...variables, ...program.env }
   if (isCommand(program)) {
     const [file, ...args] = program.command
     return new ProcessFamily(
@@ -125,7 +141,7 @@ function startFamily(
           detached,
           cwd,
           env: { ...inherited, ...env },
-          stdio: ['ignore', 1, 2],
+          stdio: ['ignore', pipe ?? 1, pipe ?? 2],
         }),
       0,
     )
@@ -141,7 +157,7 @@ function startFamily(
           env: { ...inherited, ...env, [AGENT_ENVIRONMENT_VARIABLE]: '1' },
           ...(program.execArgv === undefined ? {} : { execArgv: [...program.execArgv] }),
           // A node's output is for people, but the agent's own standard output may be data.
-          stdio: ['ignore', process.stderr.fd, process.stderr.fd, 'ipc'],
+          stdio: ['ignore', pipe ?? process.stderr.fd, pipe ?? process.stderr.fd, 'ipc'],
         },
       ),
     // A module may clean up after `agentGone`.

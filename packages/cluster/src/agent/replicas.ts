@@ -1,9 +1,10 @@
 import { deferred, MachineRunner, orAborted, TypedEmitter, uuid } from '@conclave/core'
-import type { CopyInfo, FurtherNode } from '../base/members/agent-record.ts'
+import type { CopyInfo, FurtherNode, ProgramHealth } from '../base/members/agent-record.ts'
 import type { AgentEvents, AgentNode } from './agent-events.ts'
 import { USAGE_EXIT_CODE } from './agent-messages.ts'
 import { Copy, describeExit, type CopyContext } from './copy.ts'
 import type { CopySessions } from './copy-sessions.ts'
+import { FailureHistory } from './failure-history.ts'
 import { HealerMachine, type HealerEffect, type HealerEvent } from './healer-machine.ts'
 import { isCommand } from './node-process.ts'
 import { commonStage, sharedStage, Stage } from './readiness.ts'
@@ -34,21 +35,26 @@ interface Replica {
 /** Runs the copies of an agent as the healer decides. During a restart, a further copy can run beside the copy of a place. */
 export class Replicas {
   readonly events = new TypedEmitter<AgentEvents>()
+  readonly history = new FailureHistory()
   readonly #options: ReplicasOptions
   readonly #healer: MachineRunner<HealerEvent, HealerEffect>
   readonly #places = new Map<number, Replica>()
   /** Each copy from its launch until its `exited` event. */
   readonly #running = new Set<Copy>()
+  /** The failure of a copy on trial stops a restart, but is no outage. */
+  readonly #installed = new WeakSet<Copy>()
   readonly #namePrefix: string
   #count = 0
   #vacant: readonly number[] = []
   #hasWorked = false
+  #hasJoined = false
+  #restarts = 0
   #changed = deferred()
 
   constructor(options: ReplicasOptions) {
     const { random, clock } = options.platform
     this.#options = options
-    this.#namePrefix = `copy-${uuid(random).slice(0, 6)}-`
+    this.#namePrefix = `${options.options.name ?? 'copy'}-${uuid(random).slice(0, 6)}-`
     this.#healer = new MachineRunner(new HealerMachine(random, options.options.healing), clock, {
       run: effect => this.#run(effect),
       wakeEvent: () => ({ type: 'woke' }),
@@ -64,6 +70,11 @@ export class Replicas {
 
   get running(): readonly Copy[] {
     return [...this.#running]
+  }
+
+  /** See `StoredAgent.onlyServes`. A program behind a stable port counts as a service before its first copy. */
+  get onlyServes(): boolean {
+    return !this.#hasJoined && (this.#hasWorked || this.#options.options.listen !== undefined)
   }
 
   get #sorted(): readonly Replica[] {
@@ -105,6 +116,8 @@ export class Replicas {
   install(copy: Copy): void {
     const { lastUp, expected, restarts = -1 } = this.#places.get(copy.place) ?? {}
     this.#places.set(copy.place, { copy, restarts: restarts + 1, lastUp, expected })
+    this.#installed.add(copy)
+    if (restarts >= 0) this.#restarts++
     if (copy.wasUp) this.#onChange(copy)
   }
 
@@ -153,6 +166,18 @@ export class Replicas {
         leads: leads.length === 0 ? undefined : leads.slice(0, MAX_LISTED_ELECTIONS),
       }
     })
+  }
+
+  health(): ProgramHealth {
+    const { wanted, history } = this
+    return {
+      desired: this.#count - this.#vacant.filter(place => place < this.#count).length,
+      ready: wanted.filter(({ isHealthy, route }) => isHealthy && route?.isOpen !== false).length,
+      restarts: this.#restarts,
+      failures: history.failures,
+      lastFailure: history.lastFailure?.slice(0, MAX_PROBLEM_CHARS),
+      problem: history.judge(wanted, this.#options.platform.clock.nowMs())?.slice(0, MAX_PROBLEM_CHARS),
+    }
   }
 
   /** Returns the further nodes of all running copies, each with its copy's name. */
@@ -204,6 +229,7 @@ export class Replicas {
   }
 
   #onChange(copy: Copy): void {
+    this.#hasJoined ||= copy.nodeIds.length > 0
     const place = this.#placeOf(copy)
     if (place !== undefined) {
       if (copy.wasUp && place.lastUp !== copy) {
@@ -238,6 +264,8 @@ export class Replicas {
     // A shell reports SIGTERM as exit code 143.
     const isOrderly = copy.isStopping && (exit.code === 0 || exit.code === 143 || exit.signal === 'SIGTERM')
     if (!isOrderly) copy.problem ??= describeExit(exit)
+    if (!copy.isDismissed && this.#installed.has(copy))
+      this.history.onFailure(index, copy.problem!, this.#options.platform.clock.nowMs())
     // In a program that has worked, the cause is in its surroundings, and may pass.
     const isUnusable = (): boolean => exit.code === USAGE_EXIT_CODE && !isCommand(options) && !this.#hasWorked
     const place = this.#placeOf(copy)
@@ -271,6 +299,11 @@ export class Replicas {
   #notify(): void {
     for (const [index, { copy }] of this.#places)
       if (index >= this.#count && !this.#running.has(copy)) this.#places.delete(index)
+    this.#options
+      .stablePort()
+      ?.route(
+        this.wanted.flatMap(({ isHealthy, route }) => (isHealthy && route?.isOpen ? route.endpoint! : [])),
+      )
     this.#changed.resolve()
     this.#changed = deferred()
     this.#options.onChange()

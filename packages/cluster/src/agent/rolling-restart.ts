@@ -46,8 +46,15 @@ export class RollingRestart {
     this.#assertProgress()
   }
 
+  /** Replaces a copy that has a problem but still serves. Does nothing if its successor cannot run beside it. */
+  async replaceBeside(old: Copy, problem: string): Promise<void> {
+    const listens = await this.#options.isListening(old.port!)
+    this.#assertProgress()
+    if (old.isHealthy && this.#options.canOverlap(listens)) await this.#startFirst(old, listens, problem)
+  }
+
   /** Returns `false` if the old copy has ended meanwhile, so that the healer has taken over its place. */
-  async #startFirst(old: Copy, listens: boolean): Promise<boolean> {
+  async #startFirst(old: Copy, listens: boolean, problem?: string): Promise<boolean> {
     const next = this.#places.startBeside(old.place, listens ? Stage.listens : Stage.runs)
     let surplus = next
     try {
@@ -57,7 +64,7 @@ export class RollingRestart {
       surplus = old
       return true
     } finally {
-      surplus.stop()
+      surplus.stop(surplus === old ? problem : undefined)
       await this.#places.until(() => !this.#places.running.includes(surplus))
     }
   }

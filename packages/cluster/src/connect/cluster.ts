@@ -4,6 +4,7 @@ import type { BackupInfo } from '../operations/backup/backup-records.ts'
 import type { RestoreInfo, RestoreOptions } from '../operations/backup/restore.ts'
 import type { CallOptions } from '../calls/call-options.ts'
 import type { ClusterRestartOptions } from '../operations/fleet/restart-fleet.ts'
+import type { ScaleOptions } from '../operations/fleet/fleet-control.ts'
 import type { FleetTarget } from '../base/znodes/fleet-records.ts'
 import type { JobOptions, Optional } from '../jobs/job-options.ts'
 import type { Job } from '../jobs/job.ts'
@@ -97,11 +98,13 @@ export interface Cluster<Tasks = AnyTaskModule> {
   job<Output = unknown>(id: string): Promise<Job<Output>>
   status(): Promise<ClusterStatus>
   /**
-   * Sets how many nodes all agents together keep alive. With a minimum and a maximum, the number follows the slots that
+   * Sets how many copies of a program all its agents together keep alive. With a minimum and a maximum, the number follows the slots that
    * queues and jobs could use. Surplus nodes finish their tasks first. With a hub, the minimum can be 0.
    * `null`: each agent keeps its own number. Nodes without an agent are not counted.
+   *
+   * @example await cluster.scale({ min: 0, max: 8 }, { name: 'worker' })
    */
-  scale(target: number | FleetTarget | null): Promise<void>
+  scale(target: number | FleetTarget | null, options?: ScaleOptions): Promise<void>
   /**
    * Drains a node, or all nodes of a host. A drained node gets no new tasks and does not lead. Resolves when no work is
    * left there, and other hosts have its large values. If `signal` aborts the wait, the node stays drained.
@@ -118,7 +121,7 @@ export interface Cluster<Tasks = AnyTaskModule> {
    */
   declareDead(nodeId: string): Promise<void>
   /**
-   * Replaces the copies of all agents, one at a time: see `Agent.restart`. Rejects with the code `RESTART_FAILED` at the first
+   * Replaces the copies of a program on all hosts, one at a time: see `Agent.restart`. Rejects with the code `RESTART_FAILED` at the first
    * new copy that fails, and if another restart is running.
    */
   restart(options?: ClusterRestartOptions): Promise<void>

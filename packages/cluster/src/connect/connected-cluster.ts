@@ -10,7 +10,7 @@ import { encodeInput } from '../base/tasks/job-input.ts'
 import { ensureCluster, ensureWholeCluster } from '../base/znodes/access.ts'
 import { Caller, type CallRequest } from '../calls/caller.ts'
 import type { ClusterRestartOptions } from '../operations/fleet/restart-fleet.ts'
-import { FleetControl } from '../operations/fleet/fleet-control.ts'
+import { FleetControl, type ScaleOptions } from '../operations/fleet/fleet-control.ts'
 import type { FleetTarget } from '../base/znodes/fleet-records.ts'
 import { Budget, DEFAULT_BUDGET_BYTES } from '../jobs/budget.ts'
 import { StoredJob, type Job, type JobSource } from '../jobs/job.ts'
@@ -131,8 +131,8 @@ export class ConnectedCluster<Tasks> extends BaseCluster<Tasks> implements Clust
     return { ...status, ...(hubs && { hubs }) }
   }
 
-  scale(target: number | FleetTarget | null): Promise<void> {
-    return this.#fleet.scale(target, this.ownHub.exists)
+  scale(target: number | FleetTarget | null, options?: ScaleOptions): Promise<void> {
+    return this.#fleet.scale(target, this.ownHub.exists, options)
   }
 
   async drain(name: string, options: { readonly signal?: AbortSignal | undefined } = {}): Promise<void> {

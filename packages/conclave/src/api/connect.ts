@@ -8,6 +8,7 @@ import { cron as parseCron } from './cron.ts'
 import { existingTaskModule, threadImportsFor } from './modules/thread-imports.ts'
 import { openS3 } from '../s3/open-s3.ts'
 import { checkedConnect, connectionOfEnvironment } from './settings.ts'
+import { openStablePort } from './stable-port/open-stable-port.ts'
 import { prepareWindows } from './windows/windows-groups.ts'
 
 prepareWindows()
@@ -166,6 +167,7 @@ export async function startAgent(
     logger: withLogger(options).logger,
     connect,
     env,
+    openStablePort,
   })
 }
 

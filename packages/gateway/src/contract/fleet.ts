@@ -8,7 +8,7 @@ export const FleetTarget = z
   })
   .refine(({ min, max }) => min <= max, 'the minimum is above the maximum')
 
-const Copy = z.object({
+export const Copy = z.object({
   name: z.string().describe('The id of its node. Other copies are named after their place.'),
   place: z.int().describe('Its number on its host, from 0.'),
   state: z.enum(['starting', 'up', 'stopping', 'down', 'drained']),
@@ -18,6 +18,11 @@ const Copy = z.object({
   port: z.int().optional().describe('The free port that it got.'),
   startedAtMs: z.number().optional(),
   problem: z.string().optional().describe('Why it is not healthy, or why it has ended.'),
+  leads: z
+    .array(z.string())
+    .readonly()
+    .optional()
+    .describe('The paths of up to eight elections that it leads.'),
 })
 
 /** The agents of a cluster, and the desired state of its nodes. */
@@ -32,6 +37,7 @@ export const Fleet = z.object({
   agents: z.array(
     z.object({
       agentId: z.string(),
+      program: z.string().optional().describe('Absent for the unnamed program.'),
       host: z.string(),
       pid: z.int(),
       capacity: z.int().describe('The number of processors.'),

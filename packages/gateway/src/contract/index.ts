@@ -2,6 +2,7 @@
 export { Configs, ConfigVersion } from './config.ts'
 export { Election } from './elections.ts'
 export { Fleet } from './fleet.ts'
+export { Program } from './programs.ts'
 export { EventDetails, JobDetails, OutcomeDetails } from './jobs.ts'
 export {
   AddedTask,

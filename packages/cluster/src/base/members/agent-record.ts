@@ -1,4 +1,5 @@
 import { isCount, isRecord, parseJson } from '@conclave/core'
+import { isProgramName } from '../znodes/program-records.ts'
 
 const COPY_STATES = ['starting', 'up', 'stopping', 'down', 'drained'] as const
 
@@ -26,8 +27,30 @@ export interface CopyInfo {
   readonly leads?: readonly string[] | undefined
 }
 
+/** The state of a program's copies, on one host or on all. */
+export interface ProgramHealth {
+  /** How many copies should run. */
+  readonly desired: number
+  /** How many copies are up and healthy. */
+  readonly ready: number
+  /** How many copies the running agents have replaced, for any reason. */
+  readonly restarts: number
+  /** How many copies have crashed, frozen, failed their checks or exceeded the memory limit. */
+  readonly failures: number
+  /** The resident memory of all processes. Absent on Windows, and before the first sample. */
+  readonly memoryBytes?: number | undefined
+  /** The CPU usage of all processes, where 1 is one core. */
+  readonly cpu?: number | undefined
+  /** The exit code or other cause of the latest failure on a host. */
+  readonly lastFailure?: string | undefined
+  /** Describes a crash loop or a lasting shortfall. Absent during a normal deployment. */
+  readonly problem?: string | undefined
+}
+
 /** The content of an agent's znode, as JSON. */
 export interface AgentRecord {
+  /** The name of its program. Absent for the unnamed program. */
+  readonly program?: string | undefined
   /** The name of the machine. */
   readonly host: string
   readonly pid: number
@@ -44,10 +67,14 @@ export interface AgentRecord {
 /** A copy is named after one of its nodes. This is any other node of that copy, with the copy's name. */
 export type FurtherNode = readonly [nodeId: string, copyName: string]
 
-/** The record with the part that only the leader needs. */
+/** The record with the part that a status leaves out. */
 export interface StoredAgent extends AgentRecord {
   /** Absent up to 0.5.0. */
   readonly furtherNodes?: readonly FurtherNode[] | undefined
+  /** Absent up to 0.6.0. */
+  readonly health?: ProgramHealth | undefined
+  /** The program has worked, and no copy has ever joined the cluster. */
+  readonly onlyServes?: boolean | undefined
 }
 
 /** The fields that `completeAgent` gives to an agent of any release. */
@@ -71,11 +98,23 @@ export function completeAgent<Stored extends StoredAgent>(stored: Stored): Store
   }
 }
 
+/** Nests the record of a named agent. Releases up to 0.6.0 then ignore it, and do not count its copies toward their target. */
+export function encodeAgentRecord({ program, ...agent }: StoredAgent, restart: object | undefined): string {
+  return JSON.stringify(program === undefined ? { ...agent, restart } : { program, agent, restart })
+}
+
 /** Returns `undefined` if another program has written the znode. */
 export function decodeAgentRecord(data: Uint8Array | null): StoredAgent | undefined {
   const value = parseJson(data)
   if (!isRecord(value)) return undefined
-  const { host, pid, capacity, nodes, copies, furtherNodes, runsService } = value
+  const { program, agent } = value
+  if (!isProgramName(program) || !isRecord(agent)) return agentOf(value)
+  const record = agentOf(agent)
+  return record && { ...record, program }
+}
+
+function agentOf(value: Readonly<Record<string, unknown>>): StoredAgent | undefined {
+  const { host, pid, capacity, nodes, copies, furtherNodes, runsService, health, onlyServes } = value
   const isAgent =
     typeof host === 'string' &&
     isCount(pid) &&
@@ -86,6 +125,8 @@ export function decodeAgentRecord(data: Uint8Array | null): StoredAgent | undefi
   const details = Array.isArray(copies) && {
     copies: copies.filter(isCopy),
     runsService: runsService === true,
+    ...(isHealth(health) && { health }),
+    ...(onlyServes === true && { onlyServes }),
     ...(Array.isArray(furtherNodes) && { furtherNodes: furtherNodes.filter(isFurtherNode) }),
   }
   return { host, pid, capacity, nodes, ...details }
@@ -102,6 +143,25 @@ function isCopy(value: unknown): value is CopyInfo {
     typeof startedAtMs === 'number' &&
     typeof isNode === 'boolean' &&
     COPY_STATES.some(each => each === state)
+  )
+}
+
+function isHealth(value: unknown): value is ProgramHealth {
+  if (!isRecord(value)) return false
+  const {
+    desired,
+    ready,
+    restarts,
+    failures,
+    memoryBytes = 0,
+    cpu = 0,
+    lastFailure = '',
+    problem = '',
+  } = value
+  return (
+    [desired, ready, restarts, failures, memoryBytes].every(isCount) &&
+    Number.isFinite(cpu) &&
+    [lastFailure, problem].every(isText)
   )
 }
 

@@ -3,7 +3,8 @@ import { warnOfIgnored } from './ignored-options.ts'
 
 const OPTIONS = {
   drain: { signal: true },
-  restart: { host: true, onHost: true, trialMs: true, signal: true },
+  scale: { name: true },
+  restart: { name: true, host: true, onHost: true, trialMs: true, signal: true },
   rotateSecret: { signal: true },
   backup: {
     valuesFolder: true,

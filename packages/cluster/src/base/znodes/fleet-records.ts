@@ -21,6 +21,8 @@ export interface FleetPlan {
   readonly agents: Readonly<Record<string, number>>
   /** The drained nodes and hosts that have no work left. */
   readonly empty: readonly string[]
+  /** The named programs that the plan covers. Absent up to 0.6.0. */
+  readonly programs?: readonly string[] | undefined
 }
 
 export const NO_SETTINGS: FleetSettings = { target: null, drained: [] }
@@ -31,9 +33,8 @@ export function decodeSettings(data: Uint8Array | null, path: string): FleetSett
   const value = decodeRecord(data, path)
   if (!isRecord(value)) return NO_SETTINGS
   const { target, drained } = value
-  const isTarget = isRecord(target) && isCount(target['min']) && isCount(target['max'])
   return {
-    target: isTarget ? (target as unknown as FleetTarget) : null,
+    target: isTarget(target) ? target : null,
     drained: isTexts(drained) ? drained : [],
   }
 }
@@ -42,14 +43,19 @@ export function decodeSettings(data: Uint8Array | null, path: string): FleetSett
 export function decodePlan(data: Uint8Array | null): FleetPlan {
   const value = parseJson(data)
   if (!isRecord(value)) return NO_PLAN
-  const { agents, empty } = value
+  const { agents, empty, programs } = value
   const isPlan = isRecord(agents) && Object.values(agents).every(isCount)
   return {
     agents: isPlan ? (agents as Record<string, number>) : {},
     empty: isTexts(empty) ? empty : [],
+    programs: isTexts(programs) ? programs : undefined,
   }
 }
 
-function isTexts(value: unknown): value is readonly string[] {
+export function isTarget(value: unknown): value is FleetTarget {
+  return isRecord(value) && isCount(value['min']) && isCount(value['max'])
+}
+
+export function isTexts(value: unknown): value is readonly string[] {
   return Array.isArray(value) && value.every(each => typeof each === 'string')
 }

@@ -61,6 +61,7 @@ export const WORKERS_SERVICE = 'workers'
  *                        /schedules/<name>    a schedule
  *                        /partitions          the owner of each partition
  *                        /fleet               how many nodes people want, and which ones are drained
+ *                        /fleet/program-<name> the target of a named program
  *                        /plan                how many nodes each agent keeps alive, as the leader has decided
  *                        /restart             ephemeral, while a command asks one agent after the other to replace its copies
  *                        /usage               the bytes of all jobs, as the leader has counted them

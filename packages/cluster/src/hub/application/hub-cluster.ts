@@ -20,6 +20,7 @@ import type { ScheduleDefinition, Schedules } from '../../schedules/schedules.ts
 import { ClusterNetwork } from '../../base/secret/cluster-network.ts'
 import { encodeInput } from '../../base/tasks/job-input.ts'
 import type { FleetTarget } from '../../base/znodes/fleet-records.ts'
+import { checkProgramName } from '../../base/znodes/program-records.ts'
 import { fileChunks } from '../protocol/file-chunks.ts'
 import type { Procedures } from '../protocol/procedures.ts'
 import type { HubConnection } from './hub-connection.ts'
@@ -30,7 +31,12 @@ import { ONCE, RESUMED, type HubRequests } from './hub-requests.ts'
 import { HubRoute } from './hub-route.ts'
 import { HubSchedules } from './hub-schedules.ts'
 import { sentInputs } from './job-inputs.ts'
-import { checkNodeName, limitsOfTarget } from '../../operations/fleet/fleet-control.ts'
+import {
+  checkNodeName,
+  limitsOfTarget,
+  programToScale,
+  type ScaleOptions,
+} from '../../operations/fleet/fleet-control.ts'
 import { commandOptions } from '../../base/tasks/command-options.ts'
 
 interface Abortable {
@@ -108,7 +114,9 @@ export class HubCluster<Tasks> extends BaseCluster<Tasks> implements Cluster<Tas
     return this.#requests.ask('status', [])
   }
 
-  async scale(target: number | FleetTarget | null): Promise<void> {
+  async scale(target: number | FleetTarget | null, options?: ScaleOptions): Promise<void> {
+    const name = programToScale(options)
+    if (name !== undefined) return this.#requests.ask('program.scale', [name, limitsOfTarget(target)])
     return this.#requests.ask('scale', [limitsOfTarget(target)])
   }
 
@@ -128,8 +136,11 @@ export class HubCluster<Tasks> extends BaseCluster<Tasks> implements Cluster<Tas
   }
 
   async restart(given: ClusterRestartOptions = {}): Promise<void> {
-    const { signal, onHost, ...options } = commandOptions('restart', given)
-    return this.#requests.ask('restart', [options], { ...ONCE, signal, onItem: onHost })
+    const { signal, onHost, name, ...options } = commandOptions('restart', given)
+    checkProgramName(name)
+    const request = { ...ONCE, signal, onItem: onHost }
+    if (name !== undefined) return this.#requests.ask('program.restart', [name, options], request)
+    return this.#requests.ask('restart', [options], request)
   }
 
   async rotateSecret(given: Abortable = {}): Promise<void> {

@@ -87,7 +87,10 @@ export interface Procedures {
   undrain(name: string): void
   declareDead(nodeId: string): void
   /** Yields the name of each host. */
-  restart(options: Omit<ClusterRestartOptions, 'signal' | 'onHost'>): void
+  restart(options: Omit<ClusterRestartOptions, 'signal' | 'onHost' | 'name'>): void
+  /** A hub up to 0.6.0 would ignore a name in `scale` or `restart`, and act on the wrong copies. */
+  'program.scale'(name: string, target: FleetTarget | null): void
+  'program.restart'(name: string, ...options: Parameters<Procedures['restart']>): void
   rotateSecret(options: object): void
   'store.get'(options: object): StoreInfo
   'store.change'(command: (typeof STORE_COMMANDS)[number], options: object, url?: string): unknown

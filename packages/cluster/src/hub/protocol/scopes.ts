@@ -44,6 +44,8 @@ export const PROCEDURE_NEEDS: Readonly<Record<ProcedureName, Need>> = {
   undrain: 'operate',
   declareDead: 'operate',
   restart: 'operate',
+  'program.scale': 'operate',
+  'program.restart': 'operate',
   rotateSecret: 'operate',
   'store.change': 'operate',
   backup: 'operate',

@@ -19,6 +19,7 @@ type Topic =
   | 'undrain'
   | 'declareDead'
   | 'restart'
+  | 'program.'
   | 'rotateSecret'
   | 'store.'
   | 'backup'
@@ -56,6 +57,9 @@ export function operatorHandlers({
     undrain: (_call, name) => cluster.undrain(name),
     declareDead: (_call, nodeId) => cluster.declareDead(nodeId),
     restart: ({ signal, tell }, options) => cluster.restart({ ...options, signal, onHost: tell }),
+    'program.scale': (_call, name, target) => cluster.scale(target, { name }),
+    'program.restart': ({ signal, tell }, name, options) =>
+      cluster.restart({ ...options, name, signal, onHost: tell }),
     rotateSecret: ({ signal }, options) => cluster.rotateSecret({ ...options, signal }),
     'store.get': ({ signal }, options) => cluster.store.get({ ...options, signal }),
     'store.change'({ signal }, given, options, url) {

@@ -29,6 +29,7 @@ import { backupIncomplete, gapsOf } from './gaps.ts'
 import { saveValues } from './large-values.ts'
 import { recordBackup } from './last-backup.ts'
 import { readOldIds } from './old-ids.ts'
+import { readTargets } from './program-targets.ts'
 import { saveJobs } from './save-jobs.ts'
 import { ObjectSaver } from './save-objects.ts'
 import { QueueSaver, type Cut } from './save-queues.ts'
@@ -85,6 +86,7 @@ export async function backUp(source: StoreSource, file: string, options: BackupO
     throw error
   })
   await saveJobs(copier, cut)
+  const programs = await readTargets(copier)
   const hubAccess = (await copier.read(HUB_ACCESS_PATH).catch(ignoring('NO_AUTH')))?.data?.toString()
   const isOfHub = hubAccess !== undefined || options.superuser !== undefined
   const trees = isOfHub ? await saveTrees(options.superuser ?? zk, writer, signal) : undefined
@@ -131,6 +133,7 @@ export async function backUp(source: StoreSource, file: string, options: BackupO
     nextNumber: Math.max(next, Number(cut.zxid) + 1),
     ...oldIds,
     hubAccess,
+    programs,
     ...trees,
     lockToken: String(lockToken),
     isProtected: acl.every(({ scheme }) => scheme !== OPEN_ACL[0]!.scheme),

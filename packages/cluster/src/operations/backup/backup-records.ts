@@ -1,3 +1,4 @@
+import type { ProgramRecord } from '../../base/znodes/program-records.ts'
 import { ConclaveError, messageOf } from '@conclave/core'
 import type { Damage } from '../../base/znodes/damage.ts'
 import type { TreeZnode } from './trees/tree-znode.ts'
@@ -58,6 +59,8 @@ export interface Moment {
   readonly lockToken?: string | undefined
   /** The data of `HUB_ACCESS_PATH`, so that the URLs of a hub survive the loss of its disk. */
   readonly hubAccess?: string | undefined
+  /** The targets of the named programs. Releases up to 0.6.0 ignore them. */
+  readonly programs?: Readonly<Record<string, ProgramRecord>> | undefined
   /** The result of `leaveMark`. It and the next two fields are present if the file has the znodes of a hub's applications. */
   readonly mark?: string | undefined
   readonly znodes?: number | undefined

@@ -16,6 +16,7 @@ import type { BackupInfo, Moment } from './backup-records.ts'
 import { ClusterRewrite } from './cluster-rewrite.ts'
 import { restoreValues } from './large-values.ts'
 import { producersAfter, raiseTickets } from './old-ids.ts'
+import { restoreTargets } from './program-targets.ts'
 import { RestoredObjects, storeForRestore } from './restore-objects.ts'
 import { restoreZnodes } from './restore-znodes.ts'
 import { hasMark } from './trees/backup-marks.ts'
@@ -131,6 +132,7 @@ export async function restore(
           nowMs: Math.max(serverTimeMs, clock.wallMs()),
           signal,
         })
+  await restoreTargets(source, backup.moment, signal)
   await rewrite.end()
   const { hubAccess } = backup.moment
   // A hub that has a key keeps it. Other servers must not show it to all who reach them.

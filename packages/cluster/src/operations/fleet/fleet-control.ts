@@ -7,10 +7,29 @@ import { ignoring } from '../../base/znodes/ignoring.ts'
 import type { ClusterLayout } from '../../base/znodes/layout.ts'
 import { encodeRecord } from '../../base/znodes/record-format.ts'
 import { decodeSettings, type FleetSettings, type FleetTarget } from '../../base/znodes/fleet-records.ts'
-import { FleetView } from './fleet-view.ts'
+import { checkProgramName } from '../../base/znodes/program-records.ts'
+import { commandOptions } from '../../base/tasks/command-options.ts'
+import { FleetView, readAgents } from './fleet-view.ts'
+import { demandUnnamed } from './programs.ts'
+import { updateProgram } from './update-program.ts'
 import { restartFleet, type ClusterRestartOptions } from './restart-fleet.ts'
 import { isEmpty } from './shares.ts'
 import { untilWoken } from '../../base/znodes/until-answered.ts'
+
+/** The options of `Cluster.scale`. */
+export interface ScaleOptions {
+  /** The program to scale. Default: the agents without a name. */
+  readonly name?: string | undefined
+}
+
+/** Throws `UsageError`. */
+export function programToScale(options: ScaleOptions | undefined): string | undefined {
+  // A callback of `map` gets an index here.
+  if (options === undefined || typeof options === 'number') return undefined
+  const { name } = commandOptions('scale', options)
+  checkProgramName(name)
+  return name
+}
 
 /** A sanity limit: a larger node count is probably a typo. */
 const MAX_NODES = 10_000
@@ -50,14 +69,31 @@ export class FleetControl {
     this.#trail = new AuditTrail(zk, layout, logger)
   }
 
-  async scale(target: number | FleetTarget | null, leadsWithoutWorkers: boolean): Promise<void> {
+  async scale(
+    target: number | FleetTarget | null,
+    leadsWithoutWorkers: boolean,
+    options?: ScaleOptions,
+  ): Promise<void> {
+    const name = programToScale(options)
     const limits = limitsOfTarget(target)
     if (limits?.min === 0 && !leadsWithoutWorkers)
       throw new UsageError(
         'a minimum of 0 needs the URL of a hub, because otherwise a node must stay to lead',
       )
-    await this.#update(settings => ({ ...settings, target: limits }))
-    await this.#trail.record('nodes.scale', this.#layout.cluster, { min: limits?.min, max: limits?.max })
+    const znodes = { zk: this.#zk, layout: this.#layout }
+    if (name === undefined) {
+      if (limits !== null) demandUnnamed('scale', await readAgents(znodes))
+      await this.#update(settings => ({ ...settings, target: limits }))
+    } else {
+      await updateProgram(znodes, name, record =>
+        limits === null ? undefined : { ...record, target: limits },
+      )
+    }
+    await this.#trail.record('nodes.scale', this.#layout.cluster, {
+      program: name,
+      min: limits?.min,
+      max: limits?.max,
+    })
   }
 
   async drain(name: string, signal: AbortSignal | undefined): Promise<void> {
@@ -78,10 +114,14 @@ export class FleetControl {
     }
   }
 
-  restart(options: ClusterRestartOptions): Promise<void> {
+  async restart(options: ClusterRestartOptions): Promise<void> {
+    const znodes = { zk: this.#zk, layout: this.#layout }
     const onBegin = (): Promise<void> =>
-      this.#trail.record('nodes.restart', options.host ?? this.#layout.cluster)
-    return restartFleet({ zk: this.#zk, layout: this.#layout, onBegin }, options)
+      this.#trail.record('nodes.restart', options.host ?? this.#layout.cluster, { program: options.name })
+    await restartFleet({ ...znodes, onBegin }, options)
+    // The new version may serve other queues. The leader learns them again, and starts a copy for that if there is none.
+    if (options.name !== undefined)
+      await updateProgram(znodes, options.name, record => record && { target: record.target }, options.signal)
   }
 
   async undrain(name: string): Promise<void> {

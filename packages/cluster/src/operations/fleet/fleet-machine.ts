@@ -33,7 +33,7 @@ export type FleetEffect =
 export const RELEASE_MS = 30_000
 
 /**
- * Decides how many nodes each agent keeps alive. The leader runs this machine. A dead agent leaves the list of agents, so the others
+ * Decides how many nodes each agent of one program keeps alive. The leader runs this machine. A dead agent leaves the list of agents, so the others
  * start its nodes. An agent stops its highest-numbered nodes first. So those nodes retire: they get no more tasks, and the plan
  * lowers the agent's count when they are idle.
  */
@@ -150,7 +150,9 @@ export class FleetMachine implements Machine<FleetEvent, FleetEffect> {
 }
 
 /** Returns the nodes that several agents list. These never retire, or one agent's false list could stop another agent's node. */
-function contestedNames(agents: readonly PlannedAgent[]): ReadonlySet<string> {
+export function contestedNames(
+  agents: readonly Pick<PlannedAgent, 'agentId' | 'copies'>[],
+): ReadonlySet<string> {
   const owners = new Map<string, string>()
   const contested = new Set<string>()
   for (const { agentId, copies } of agents)

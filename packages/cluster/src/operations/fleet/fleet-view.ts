@@ -3,7 +3,8 @@ import { baseName } from '@conclave/protocol'
 import { NodeCache, TreeCache } from '@conclave/recipes'
 import { completeAgent, decodeAgentRecord } from '../../base/members/agent-record.ts'
 import { decodePlan, decodeSettings } from '../../base/znodes/fleet-records.ts'
-import type { ClusterLayout } from '../../base/znodes/layout.ts'
+import type { ClusterLayout, ClusterZnodes } from '../../base/znodes/layout.ts'
+import { decodeProgram, programPath } from '../../base/znodes/program-records.ts'
 import type { FleetState, ListedAgent } from './shares.ts'
 
 /** Follows the znodes from which the shares of agents are derived. */
@@ -11,13 +12,16 @@ export class FleetView {
   readonly #layout: ClusterLayout
   /** A hub leads as soon as it serves, even if the election does not list it yet. */
   readonly #hasHub: boolean
-  readonly #caches: readonly [settings: NodeCache, plan: NodeCache, agents: TreeCache, election: TreeCache]
+  readonly #caches: readonly [settings: TreeCache, plan: NodeCache, agents: TreeCache, election: TreeCache]
+  readonly #program: string | undefined
 
-  constructor(zk: ZooKeeper, layout: ClusterLayout) {
+  /** The state has the target of `program`, by default the unnamed program. */
+  constructor(zk: ZooKeeper, layout: ClusterLayout, program?: string) {
+    this.#program = program
     this.#layout = layout
     this.#hasHub = hubOf(zk) !== undefined
     this.#caches = [
-      new NodeCache(zk, layout.fleet),
+      new TreeCache(zk, layout.fleet, { maxDepth: 1 }),
       new NodeCache(zk, layout.plan),
       new TreeCache(zk, layout.agents, { maxDepth: 1 }),
       new TreeCache(zk, layout.election, { maxDepth: 1 }),
@@ -43,16 +47,33 @@ export class FleetView {
     await Promise.all(this.#caches.map(cache => cache.close()))
   }
 
+  #readSettings(): FleetState['settings'] {
+    const [{ current }] = this.#caches
+    const settings = decodeSettings(current.get(this.#layout.fleet)?.data ?? null, this.#layout.fleet)
+    if (this.#program === undefined) return settings
+    const path = programPath(this.#layout, this.#program)
+    return { ...settings, target: decodeProgram(current.get(path)?.data ?? null, path)?.target ?? null }
+  }
+
   #read(): FleetState {
-    const [settings, plan, agents, election] = this.#caches
+    const [, plan, agents, election] = this.#caches
     return {
-      settings: decodeSettings(settings.current?.data ?? null, this.#layout.fleet),
+      settings: this.#readSettings(),
       plan: decodePlan(plan.current?.data ?? null),
       agents: agentsIn(agents),
       hasCandidates:
         this.#hasHub || [...election.current.values()].some(({ stat }) => stat.ephemeralOwner !== 0n),
     }
   }
+}
+
+export async function readAgents(
+  { zk, layout }: ClusterZnodes,
+  signal?: AbortSignal,
+): Promise<ListedAgent[]> {
+  await using cache = new TreeCache(zk, layout.agents, { maxDepth: 1 })
+  await cache.start({ signal })
+  return agentsIn(cache)
 }
 
 /** Leaves out the znodes of other programs. */

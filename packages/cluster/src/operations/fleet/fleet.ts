@@ -1,16 +1,29 @@
 import { hostname } from 'node:os'
+import { isDeepStrictEqual } from 'node:util'
 import type { TransactionOp } from '@conclave/client'
-import { MachineRunner, messageOf, type Clock, type Timer } from '@conclave/core'
-import { NodeCache, TreeCache } from '@conclave/recipes'
+import { messageOf, type Clock, type Timer } from '@conclave/core'
+import { TreeCache } from '@conclave/recipes'
 import type { ClusterSource } from '../../base/members/cluster-nodes.ts'
+import { applyFenced } from '../../base/znodes/apply-fenced.ts'
+import { encodeRecord } from '../../base/znodes/record-format.ts'
 import { failsChecksum } from '../../base/znodes/checksum.ts'
 import { FencedValue } from '../../base/znodes/fenced-value.ts'
-import { FleetMachine, type FleetEffect, type FleetEvent } from './fleet-machine.ts'
-import { decodeSettings, NO_SETTINGS, type FleetSettings } from '../../base/znodes/fleet-records.ts'
+import {
+  decodeProgram,
+  decodePrograms,
+  programPath,
+  type ServedWork,
+} from '../../base/znodes/program-records.ts'
+import {
+  decodeSettings,
+  NO_SETTINGS,
+  type FleetPlan,
+  type FleetSettings,
+} from '../../base/znodes/fleet-records.ts'
 import { agentsIn } from './fleet-view.ts'
-import type { ListedAgent } from './shares.ts'
 import { HandOvers, type HandOver } from './hand-overs.ts'
-import { neededNodes, type FleetWork } from './needed-nodes.ts'
+import type { FleetWork } from './needed-nodes.ts'
+import { membersOf, ProgramPlanner } from './program-planner.ts'
 
 const SAMPLE_MS = 1_000
 
@@ -36,35 +49,29 @@ export interface FleetOptions extends ClusterSource {
 /** Manages the number of nodes on all hosts, and the drained nodes. Only the leader does this. */
 export class Fleet {
   readonly #options: FleetOptions
-  readonly #runner: MachineRunner<FleetEvent, FleetEffect>
-  readonly #settings: NodeCache
+  readonly #planner: ProgramPlanner
+  readonly #plan: FencedValue
+  readonly #settings: TreeCache
   readonly #agents: TreeCache
   readonly #handOvers: HandOvers
   /** The host of each registered worker. */
   readonly #hosts = new Map<string, string>()
   #drained: FleetSettings['drained'] = NO_SETTINGS.drained
   #retiring: ReadonlySet<string> = new Set()
-  #target: FleetSettings['target'] = null
+  #published: FleetPlan | undefined
   /** The name of the copy to which each node of an agent belongs. */
   #members: ReadonlyMap<string, string> = new Map()
-  #sampledAtMs = Infinity
+  /** The programs whose records are being written. */
+  readonly #saving = new Set<string>()
   #sampling: Timer | undefined
   #isClosed = false
 
   constructor(options: FleetOptions) {
-    const { clock, zk, layout, logger, fence } = options
+    const { zk, layout, logger, fence } = options
     this.#options = options
-    const plan = new FencedValue({ zk, logger, path: layout.plan, fence })
-    this.#runner = new MachineRunner<FleetEvent, FleetEffect>(new FleetMachine(), clock, {
-      run: effect => {
-        if (effect.type === 'publish') return plan.publish(effect.plan)
-        this.#retiring = effect.nodeIds
-        this.#tellDrained()
-      },
-      // Unused: the machine never sets a wake-up time.
-      wakeEvent: () => ({ type: 'agents', agents: this.#readAgents() }),
-    })
-    this.#settings = new NodeCache(zk, layout.fleet)
+    this.#plan = new FencedValue({ zk, logger, path: layout.plan, fence })
+    this.#planner = new ProgramPlanner(options.leadsWithoutWorkers ? 0 : 1)
+    this.#settings = new TreeCache(zk, layout.fleet, { maxDepth: 1 })
     this.#agents = new TreeCache(zk, layout.agents, { maxDepth: 1 })
     this.#handOvers = new HandOvers(options.handOver, () => this.#sampleLoad())
   }
@@ -90,7 +97,6 @@ export class Fleet {
 
   close(): void {
     this.#isClosed = true
-    this.#runner.close()
     this.#sampling?.cancel()
     this.#handOvers.close()
     void this.#settings.close()
@@ -107,22 +113,34 @@ export class Fleet {
   }
 
   #onSettings(): void {
-    const { layout, logger } = this.#options
+    const { layout, logger, clock } = this.#options
+    const znodes = this.#settings.current
+    const refuse = (error: unknown): void =>
+      logger.log('error', 'the settings of the fleet are not applied', { reason: messageOf(error) })
     let settings: FleetSettings
     try {
-      settings = decodeSettings(this.#settings.current?.data ?? null, layout.fleet)
+      settings = decodeSettings(znodes.get(layout.fleet)?.data ?? null, layout.fleet)
     } catch (error) {
-      return logger.log('error', 'the settings of the fleet are not applied', { reason: messageOf(error) })
+      return refuse(error)
     }
-    if (failsChecksum(this.#settings.current?.data ?? null))
-      logger.log('error', 'the settings of the fleet are damaged, so the defaults apply', {
-        path: layout.fleet,
-      })
+    for (const { path, data } of znodes.values())
+      if (failsChecksum(data))
+        logger.log('error', 'the settings of the fleet are damaged, so the defaults apply', { path })
     this.#drained = settings.drained
-    const { target } = settings
-    this.#target = target?.min === 0 && !this.#options.leadsWithoutWorkers ? { ...target, min: 1 } : target
     this.#tellDrained()
-    this.#runner.step({ type: 'settings', settings: { ...settings, target: this.#target } })
+    this.#planner.setSettings(settings, decodePrograms(znodes.values(), refuse), clock.nowMs())
+    this.#applyPlan()
+  }
+
+  #applyPlan(): void {
+    if (this.#isClosed) return
+    const { plan, retiring } = this.#planner
+    if (!isDeepStrictEqual(retiring, this.#retiring)) {
+      this.#retiring = retiring
+      this.#tellDrained()
+    }
+    if (!isDeepStrictEqual(plan, this.#published)) this.#plan.publish(plan)
+    this.#published = plan
   }
 
   #tellDrained(): void {
@@ -142,22 +160,16 @@ export class Fleet {
   }
 
   #onAgents(): void {
-    const agents = this.#readAgents()
-    this.#members = new Map([
-      ...agents.flatMap(({ furtherNodes }) => furtherNodes),
-      ...agents.flatMap(({ copies }) => copies.map(({ name }) => [name, name] as const)),
-    ])
-    this.#runner.step({ type: 'agents', agents })
+    const agents = agentsIn(this.#agents)
+    this.#members = membersOf(agents)
+    this.#planner.setAgents(agents, this.#options.clock.nowMs())
+    this.#applyPlan()
     // Tell the drained nodes again, because a retiring copy may have opened a further node.
     if (this.#retiring.size > 0) this.#tellDrained()
   }
 
-  #readAgents(): readonly (Omit<ListedAgent, 'nodes'> & { readonly nodes: number })[] {
-    return agentsIn(this.#agents).map(agent => ({ ...agent, nodes: agent.nodes.length }))
-  }
-
   #sampleLoad(): void {
-    const { nodeId, isLinked, knowsTasksOf, onResign } = this.#options
+    const { nodeId, isLinked, knowsTasksOf, onResign, clock } = this.#options
     this.#sampling?.cancel()
     this.#sampling = undefined
     const work = this.#options.work()
@@ -170,20 +182,30 @@ export class Fleet {
     // Agents stop the nodes of an empty host, so it counts as occupied until its values are safe.
     const unoccupied = this.#drained.filter(name => !occupied.has(name))
     for (const name of this.#handOvers.update(unoccupied)) occupied.add(name)
-    this.#runner.step({ type: 'load', needed: this.#neededFor(work), occupied })
+    for (const [name, serves] of this.#planner.sample(work, occupied, clock.nowMs()))
+      void this.#saveWork(name, serves)
+    this.#applyPlan()
     const canOtherLead = [...this.#hosts.keys()].some(each => isLinked(each) && !this.#isDrained(each))
     if (this.#isDrained(nodeId) && canOtherLead) return onResign()
     // Otherwise no decision depends on the load, and an idle leader can sleep.
-    if (this.#target !== null || this.#drained.length > 0) this.#sampleLater()
+    if (this.#planner.hasTarget || this.#drained.length > 0) this.#sampleLater()
   }
 
-  #neededFor(work: FleetWork): number {
-    if (this.#target?.min === this.#target?.max) return 0
-    const sinceMs = this.#sampledAtMs
-    this.#sampledAtMs = this.#options.clock.nowMs()
-    // A short task can begin and end between two samples, so any assignment since the last sample keeps one node.
-    const hasWorked = work.workers.some(each => each.assignedAtMs > sinceMs && this.#members.has(each.nodeId))
-    return Math.max(Number(hasWorked), neededNodes(work, this.#members))
+  /** The next sample repeats a failed write. */
+  async #saveWork(name: string, serves: ServedWork): Promise<void> {
+    const { zk, layout, logger, fence } = this.#options
+    const path = programPath(layout, name)
+    const znode = this.#settings.current.get(path)
+    if (znode === undefined || this.#saving.has(name)) return
+    this.#saving.add(name)
+    try {
+      const data = encodeRecord({ ...decodeProgram(znode.data, path), serves })
+      await applyFenced(zk, fence, [{ op: 'setData', path, data, expectedVersion: znode.stat.version }])
+    } catch (error) {
+      logger.log('info', `${path} could not be written`, { reason: messageOf(error) })
+    } finally {
+      this.#saving.delete(name)
+    }
   }
 
   #sampleLater(): void {

@@ -25,12 +25,13 @@ const EPSILON = 1e-9
 
 /**
  * Returns how many nodes the fleet needs, so that no task waits only for a slot. `fleet` maps the agents' nodes to their copies. The slots
- * of other workers are used first. Tasks that no node of the fleet can run count as one node, because only a running node shows
- * which tasks the fleet has.
+ * of other workers are used first. Tasks that no node of the fleet can run count as one node if they pass `wakesFor`, because only
+ * a running node shows which tasks the fleet has.
  */
 export function neededNodes(
   { workers, backlogs, usableSlots }: FleetWork,
   fleet: ReadonlyMap<string, string>,
+  wakesFor: (spec: BacklogSpec) => boolean = () => true,
 ): number {
   const linked = workers.filter(worker => worker.linked && worker.tasks.length > 0)
   const own = linked.filter(({ nodeId }) => fleet.has(nodeId))
@@ -47,7 +48,7 @@ export function neededNodes(
     const inFleet = able.filter(({ isInFleet }) => isInFleet)
     const slots = inFleet.reduce((sum, group) => sum + group.slots, 0)
     for (const group of inFleet) group.usage += left / slots
-    hasWork = true
+    hasWork ||= inFleet.length > 0 || specs.some(wakesFor)
     isShared ||= inFleet.length > 0 && inFleet.length < able.length
   }
   const usage = groups.reduce((most, group) => Math.max(most, group.usage), 0)

@@ -1,10 +1,12 @@
 import type { ZooKeeper } from '@conclave/client'
 import { orAborted, UsageError, uuid } from '@conclave/core'
-import { SharedValue, TreeCache } from '@conclave/recipes'
+import { SharedValue } from '@conclave/recipes'
 import { ignoring } from '../../base/znodes/ignoring.ts'
 import type { ClusterLayout, ClusterZnodes } from '../../base/znodes/layout.ts'
 import { untilAnswered } from '../../base/znodes/until-answered.ts'
-import { agentsIn } from './fleet-view.ts'
+import { checkProgramName } from '../../base/znodes/program-records.ts'
+import { readAgents } from './fleet-view.ts'
+import { demandUnnamed, namesOf } from './programs.ts'
 import {
   decodeAnswer,
   decodeRequest,
@@ -17,6 +19,8 @@ import { commandOptions } from '../../base/tasks/command-options.ts'
 
 /** The options of `Cluster.restart`. */
 export interface ClusterRestartOptions extends AgentRestartOptions {
+  /** The program to restart. Default: the agents without a name. */
+  readonly name?: string | undefined
   /** Restarts only the copies of this host, or of the agent with this id. Default: all. */
   readonly host?: string | undefined
   /** Called before the copies of each agent are replaced. */
@@ -76,14 +80,23 @@ export async function restartFleet(
 async function chooseAgents(
   zk: ZooKeeper,
   layout: ClusterLayout,
-  { host, signal }: ClusterRestartOptions,
+  { name, host, signal }: ClusterRestartOptions,
 ): Promise<readonly ListedAgent[]> {
-  await using cache = new TreeCache(zk, layout.agents, { maxDepth: 1 })
-  await cache.start({ signal })
-  const agents = agentsIn(cache).filter(agent => [undefined, agent.host, agent.agentId].includes(host))
+  checkProgramName(name)
+  const all = await readAgents({ zk, layout }, signal)
+  const onHost = all.filter(agent => [undefined, agent.host, agent.agentId].includes(host))
+  const agents = onHost.filter(
+    ({ program, agentId }) => program === name || (name === undefined && agentId === host),
+  )
+  const where = host === undefined ? '' : ` on ${host}`
+  if (agents.length === 0 && name !== undefined)
+    throw new UsageError(
+      `no agent${where} runs the program '${name}'; the named programs are: ${namesOf(onHost).join(', ') || 'none'}`,
+    )
+  if (agents.length === 0) demandUnnamed('restart', onHost)
   if (agents.length === 0)
     throw new UsageError(
-      `cluster '${layout.cluster}' has no agent${host === undefined ? '' : ` on ${host}`}: only the copies of 'conclave up' can be restarted`,
+      `cluster '${layout.cluster}' has no agent${where}: only the copies of 'conclave up' can be restarted`,
     )
   const unable = agents.find(({ canRestart }) => !canRestart)
   if (unable !== undefined)

@@ -1,17 +1,18 @@
 // Copies of a service need not be nodes, so their cluster may have no leader. Where a plan is missing, each agent derives its share
 // from the same znodes with the same rule as a leader. The shares therefore agree. Only a leader's plan stops a copy that is a node.
 
-import type { AgentDetails, AgentRecord, CopyInfo } from '../../base/members/agent-record.ts'
+import type { AgentDetails, CopyInfo, StoredAgent } from '../../base/members/agent-record.ts'
 import type { FleetPlan, FleetSettings } from '../../base/znodes/fleet-records.ts'
 import { spread, type FleetAgent } from './spread.ts'
 
-export interface ListedAgent extends Omit<AgentRecord, keyof AgentDetails>, AgentDetails {
+export interface ListedAgent extends Omit<StoredAgent, keyof AgentDetails>, AgentDetails {
   readonly agentId: string
   /** The zxid of its registration. */
   readonly since?: bigint | undefined
 }
 
 export interface FleetState {
+  /** Has the target of one program. */
   readonly settings: FleetSettings
   readonly plan: FleetPlan
   readonly agents: readonly ListedAgent[]
@@ -31,9 +32,17 @@ export function shareOf(self: ListedAgent, present: number, state: FleetState): 
   const hasNodes = self.copies.some(({ isNode }) => isNode)
   if (isDrained && hasCandidates && hasNodes && !plan.empty.includes(self.host)) return present
   if (target === null) return isDrained ? 0 : undefined
-  const usable = agents
-    .filter(({ host }) => !drained.includes(host))
-    .map(agent => ({ ...agent, nodes: agent.nodes.length }))
+  const isUnplanned =
+    self.program !== undefined && hasCandidates && plan.programs?.includes(self.program) !== true
+  const peers = agents.filter(({ program, host }) => program === self.program && !drained.includes(host))
+  const scaled = peers.filter(agent => !isSpared(agent, target))
+  if (isSpared(self, target) || (isUnplanned && target.min < target.max)) {
+    if (isDrained) return 0
+    // Nobody autoscales these copies. They still make up the minimum, unless workers do.
+    const minimum = isUnplanned || scaled.length === 0 ? target.min : 0
+    return Math.max(present, spread(minimum, peers.map(counted))[self.agentId] ?? 0) || undefined
+  }
+  const usable = scaled.map(counted)
   // Only a leader knows the load, and which nodes have tasks.
   const planned = hasCandidates ? plan.agents : {}
   const total = sum(usable.map(({ agentId }) => planned[agentId] ?? 0))
@@ -45,6 +54,15 @@ export function shareOf(self: ListedAgent, present: number, state: FleetState): 
   if (hasNodes && !isDrained) return Math.max(share, present)
   // A copy that moves to another host ends only when its successor is up.
   return Math.max(share, Math.min(present, share + missingCopies(shares, usable)(self.agentId)))
+}
+
+/** Whether autoscaling leaves an agent alone. The backlog says nothing about an unnamed service that shares the workers' target. */
+export function isSpared({ program, onlyServes }: StoredAgent, target: FleetSettings['target']): boolean {
+  return program === undefined && onlyServes === true && target?.min !== target?.max
+}
+
+function counted(agent: ListedAgent): Omit<ListedAgent, 'nodes'> & FleetAgent {
+  return { ...agent, nodes: agent.nodes.length }
 }
 
 /** Returns a function that tells how many copies the other agents lack for their shares. */

@@ -12,6 +12,8 @@ import {
   type FleetSettings,
   type FleetTarget,
 } from '../../base/znodes/fleet-records.ts'
+import { decodePrograms, programAt } from '../../base/znodes/program-records.ts'
+import { programsOf, type ProgramInfo } from '../fleet/programs.ts'
 import { isEmpty } from '../fleet/shares.ts'
 import { decodeJobRecord, isAboutJob, isActive, type JobRecord } from '../../jobs/job-record.ts'
 import { failedJobDamage, fleetDamage, jobDamage, scheduleDamage } from '../repair/damaged-records.ts'
@@ -59,9 +61,11 @@ export interface ClusterStatus {
   readonly successor?: string | undefined
   readonly workers: readonly WorkerInfo[]
   readonly agents: readonly AgentInfo[]
+  /** Absent if no program has an agent or a target. Hubs up to 0.6.0 do not report programs. */
+  readonly programs?: readonly ProgramInfo[] | undefined
   /** The node to which each partition is assigned. The index is the number of the partition. */
   readonly partitions: readonly string[]
-  /** How many nodes all agents together keep alive. `null`: each agent keeps its own number. */
+  /** How many nodes the agents without a name keep alive. `null`: each agent keeps its own number. */
   readonly target: FleetTarget | null
   /** The nodes and hosts that get no work. `isEmpty`: no work is left there. */
   readonly drained: readonly { readonly name: string; readonly isEmpty: boolean }[]
@@ -133,17 +137,23 @@ export function statusOf(
   const { target, drained } = settingsOf(cache.get(layout.fleet), refuse)
   const plan = decodePlan(cache.get(layout.plan)?.data ?? null)
   const unreachable = unreachableIn(cache.get(layout.unreachable)?.data ?? null, leader?.fencingToken)
+  const targets = childrenOf(layout.fleet).filter(({ path }) => programAt(path) !== undefined)
   const damage = [
     ...[layout.damage, layout.roster].flatMap(path => decodeDamage(cache.get(path)?.data ?? null)),
     ...cache.scheduleDamage(),
     ...fleetDamage(layout.fleet, cache.get(layout.fleet)?.data ?? null),
+    ...targets.flatMap(({ path, data }) => fleetDamage(path, data)),
   ]
   const agents = childrenOf(layout.agents).flatMap(znode => {
     const record = decodeAgentRecord(znode.data)
     if (record === undefined) return leaveOut('an agent', znode)
-    const { furtherNodes: _furtherNodes, ...shown } = record
-    return [{ ...shown, agentId: baseName(znode.path) }]
+    return [{ ...record, agentId: baseName(znode.path) }]
   })
+  const programs = programsOf(
+    agents.map(completeAgent),
+    { target, drained },
+    decodePrograms(targets, error => refuse(messageOf(error))),
+  )
   const status: ClusterStatus = {
     cluster,
     leader,
@@ -166,7 +176,8 @@ export function statusOf(
           : [{ ...unreachable.workers.get(worker.nodeId), ...worker }]
       })
       .sort((a, b) => (a.nodeId < b.nodeId ? -1 : 1)),
-    agents,
+    agents: agents.map(({ furtherNodes: _nodes, health: _health, onlyServes: _serves, ...shown }) => shown),
+    ...(programs.length > 0 && { programs }),
     partitions: decodeOwners(cache.get(layout.partitions)?.data ?? null),
     jobs: childrenOf(layout.jobs)
       .flatMap(znode => {

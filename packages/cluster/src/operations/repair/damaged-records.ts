@@ -5,6 +5,7 @@ import { baseName } from '@conclave/protocol'
 import { decodeJobFailure, type JobRecord } from '../../jobs/job-record.ts'
 import { CorruptScheduleError, decodeSchedule } from '../../schedules/schedule-record.ts'
 import { CHANGED, LOST_SETTINGS, type Damage } from '../../base/znodes/damage.ts'
+import { programAt } from '../../base/znodes/program-records.ts'
 import { decodeRecord } from '../../base/znodes/record-format.ts'
 
 /** `path` is the job's own znode, or a znode below it. `record` is absent if it cannot be read. */
@@ -39,5 +40,12 @@ export function fleetDamage(path: string, data: Uint8Array | null): Damage[] {
     if (error instanceof NewerFormatError) return []
     throw error
   }
-  return [{ path, problem: CHANGED, lost: LOST_SETTINGS }]
+  const program = programAt(path)
+  return [
+    {
+      path,
+      problem: CHANGED,
+      lost: program === undefined ? LOST_SETTINGS : `the target of the program ${program}`,
+    },
+  ]
 }

@@ -25,6 +25,7 @@ import { ServerCopies } from '../../storage/values/server-copies.ts'
 import { checkJob } from './check-job.ts'
 import { StoreCheck, type DamageOptions } from './store-check.ts'
 import { fleetDamage, scheduleDamage } from './damaged-records.ts'
+import { programAt } from '../../base/znodes/program-records.ts'
 import { isLost, lossOf, readRoster } from '../../base/znodes/roster.ts'
 
 /** Damage as a command finds it. `isUnreadable` marks an object that the store may still have. */
@@ -73,6 +74,8 @@ export async function findLosses(
   for (const path of await readRoster({ zk, layout }))
     if (await isLost({ zk, layout }, path)) found.push(lossOf(layout, path))
   found.push(...(await check(layout.fleet, fleetDamage)))
+  for (const path of (await namesIn(layout.fleet)).map(name => `${layout.fleet}/${name}`))
+    if (programAt(path) !== undefined) found.push(...(await check(path, fleetDamage)))
   return [...found, ...(await secretDamage({ zk, layout })), ...(await identityDamage({ zk, layout }))]
 }
 

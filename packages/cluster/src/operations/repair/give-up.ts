@@ -33,7 +33,7 @@ async function remove(source: ClusterZnodes, right: RepairRight, damaged: string
   if (jobId !== undefined) return removeJob(source, jobId, ({ stat }) => stat.czxid < right.zxid)
   // A producer may have created the folder again.
   if (path === layout.queues.root) return
-  if (!hasEntry) {
+  if (!hasEntry && !path.startsWith(`${layout.fleet}/`)) {
     // Only a repair or a restore lets the name of a frame or of a value's copy be used again.
     const paths = [...((await listPaths(zk, path).catch(ignoring('NO_AUTH'))) ?? []), path]
     return void (await right.apply(paths.map(each => ({ op: 'delete', path: each }))))

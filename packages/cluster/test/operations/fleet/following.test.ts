@@ -3,37 +3,48 @@ import { expect, test } from 'vitest'
 import { FleetView } from '../../../src/operations/fleet/fleet-view.ts'
 import { shareOf } from '../../../src/operations/fleet/shares.ts'
 import { EMPTY_AFTER_MS, SHRINK_AFTER_MS } from '../../../src/operations/fleet/sizing.ts'
+import { encodeAgentRecord } from '../../../src/base/members/agent-record.ts'
 import { decodePlan } from '../../../src/base/znodes/fleet-records.ts'
 import { layout, refusalOf, withApplications } from '../../support/applications.ts'
 import type { Application } from '../../support/pauses/hub/application.ts'
 import { withHub, type HubWorld } from '../../support/pauses/hub/hub-world.ts'
 
 /** Like `conclave up -- node worker.js`. The copies handle no signals, so each stop kills. */
-async function startAgent(world: HubWorld, handlers) {
-  const { host, connection } = await world.connect('agent')
+async function startAgent(world: HubWorld, handlers, program?: string) {
+  const agentId = program ?? 'agent'
+  const { host, connection } = await world.connect(agentId)
   const { zk } = connection
-  const path = `${layout.agents}/agent`
+  const path = `${layout.agents}/${agentId}`
   const copies: { name: string; application: Application }[] = []
   const record = (): string =>
-    JSON.stringify({
-      ...{ host: 'agent', pid: 1, capacity: 1, nodes: copies.map(({ name }) => name) },
-      copies: copies.map(({ name }, place) => ({ name, place, state: 'up', isNode: true, restarts: 0 })),
-    })
+    encodeAgentRecord(
+      {
+        program,
+        ...{ host: 'agent', pid: 1, capacity: 1, nodes: copies.map(({ name }) => name) },
+        copies: copies.map(({ name }, place) => ({ name, place, state: 'up', isNode: true, restarts: 0 })),
+      },
+      undefined,
+    )
   let [share, launches, turn] = [0, 0, Promise.resolve()]
   const follow = async (): Promise<void> => {
     if (share === copies.length) return
     for (const { application } of copies.splice(share)) application.kill()
     while (copies.length < share) {
-      const application = await world.connect(`copy${++launches}`)
-      const { id } = await application.queue().work(handlers, { concurrency: 2 })
+      const application = await world.connect(`${program ?? 'copy'}${++launches}`)
+      const { id } = await application.queue(program).work(handlers, { concurrency: 2 })
       copies.push({ name: id.split('/')[0]!, application })
     }
     await host.run(() => zk.setData(path, record()))
   }
   await host.run(async () => {
     await zk.create(path, record(), { mode: 'ephemeral' })
-    await new FleetView(zk, layout).start(state => {
-      share = shareOf(state.agents[0]!, share, state) ?? 0
+    await new FleetView(zk, layout, program).start(state => {
+      share =
+        shareOf(
+          state.agents.find(each => each.agentId === agentId)!,
+          share,
+          state,
+        ) ?? 0
       turn = turn.then(follow)
     }, expect.unreachable)
   })
@@ -79,6 +90,28 @@ test(
       await cluster.submit('sleep', Array(50).fill(60_000), { concurrency: 4 })
       expect(await sizeAfter(10_000)).toBe(2)
     }),
+)
+
+test('scale - each named program follows its own queue, also from zero', { tags: ['ci'] }, () =>
+  withHub(async world => {
+    const producer = await world.connect('producer')
+    const { cluster } = producer
+    const handlers = { sleep: (ms: number) => world.sleep(ms) }
+    const programs = [await startAgent(world, handlers, 'mails'), await startAgent(world, handlers, 'sms')]
+    const sizesAfter = async (ms: number): Promise<number[]> => (
+      await world.sleep(ms),
+      programs.map(({ length }) => length)
+    )
+    for (const name of ['mails', 'sms']) await cluster.scale({ min: 0, max: 4 }, { name })
+    expect(await sizesAfter(5_000)).toEqual([1, 1])
+    await producer.queue('unserved').add('other', null)
+    expect(await sizesAfter(EMPTY_AFTER_MS + 5_000)).toEqual([0, 0])
+
+    await cluster.scale({ min: 0, max: 3 }, { name: 'sms' })
+    expect((await cluster.status()).programs).toMatchObject([{ queues: ['mails'] }, { queues: ['sms'] }])
+    await producer.queue('sms').addMany(Array(20).fill({ task: 'sleep', input: 60_000 }))
+    expect(await sizesAfter(10_000)).toEqual([0, 3])
+  }),
 )
 
 test('scale - without a hub, a surplus leader hands over, and ends after its task', () =>

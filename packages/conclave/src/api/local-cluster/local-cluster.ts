@@ -24,6 +24,7 @@ import {
   connectOfEnvironment,
   variable,
 } from '../settings.ts'
+import { openStablePort } from '../stable-port/open-stable-port.ts'
 import type { NodeExports } from './node-exports.ts'
 import { nodeLogger } from './node-log.ts'
 import type { NodeArguments } from './node-main.ts'
@@ -98,7 +99,10 @@ export interface LocalCluster {
 const STOP_MS = 5_000
 
 /** What only `conclave up` sets. */
-export interface LocalAgentOptions extends LocalClusterOptions, Pick<AgentSettings, 'healing' | 'overlap'> {
+export interface LocalAgentOptions
+  extends
+    LocalClusterOptions,
+    Pick<AgentSettings, 'healing' | 'overlap' | 'name' | 'maxMemoryBytes' | 'listen'> {
   /** Runs this program instead of nodes with `tasks`. */
   readonly command?: readonly string[] | undefined
   /** Only for `warnOfUnused`: `host` has an effect even with a hub if the probes listen on it. */
@@ -231,6 +235,10 @@ export async function startLocalAgent(options: LocalAgentOptions): Promise<Local
     sessionTimeoutMs: options.sessionTimeoutMs ?? config.sessionTimeoutMs,
     healing: options.healing,
     overlap: options.overlap,
+    name: options.name,
+    maxMemoryBytes: options.maxMemoryBytes,
+    listen: options.listen,
+    openStablePort,
     logger: options.logger,
   })
   const close = (): Promise<void> => agent.close()

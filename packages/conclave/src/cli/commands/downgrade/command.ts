@@ -52,7 +52,8 @@ async function downgrade(
       await announceDowngrade(cluster.zk, name, { isAnnounced: false, signal })
       return say(`Cluster ${name} expects no node of an earlier release.`)
     }
-    // 0.6.0 reads everything that this release writes.
+    await refuseNamedTargets(cluster, release!)
+    // 0.6.0 reads everything else that this release writes.
     if (release !== '0.6.0') await refuseNewFeatures(cluster, { name, release: release! }, signal)
     if (release === '0.3.0') {
       await refuseStore(cluster, signal)
@@ -79,6 +80,17 @@ async function refuseNewFeatures(
   if ((await readQueueFormat(cluster.zk, name, signal)) >= 3)
     throw blocked(
       'a queue has a failureTask, or tasks that can expire; reset that setting, wait for the tasks, and let the leader run for another minute',
+      release,
+    )
+}
+
+/** An earlier release could neither change nor remove these targets, and would not wake a program at zero. */
+async function refuseNamedTargets(cluster: Cluster, release: string): Promise<void> {
+  const { programs = [] } = await cluster.status()
+  const scaled = programs.find(({ name, target }) => name !== null && target !== null)
+  if (scaled !== undefined)
+    throw blocked(
+      `the program '${scaled.name}' has a target; run 'conclave scale --name ${scaled.name} --reset'`,
       release,
     )
 }

@@ -1,4 +1,4 @@
-import type { ClusterStatus } from '@conclave/cluster'
+import type { ClusterStatus, FleetTarget } from '@conclave/cluster'
 import { UsageError } from '@conclave/core'
 import { Command, Option } from 'commander'
 import { addConnectionOptions } from '../../input/connection-options.ts'
@@ -8,6 +8,7 @@ import { withCluster, type ClusterValues } from '../../connecting/with-cluster.t
 import { wholeNumber } from '../../input/quantities.ts'
 
 interface ScaleOptions extends ClusterValues {
+  readonly name?: string
   readonly min?: number
   readonly max?: number
   readonly reset?: true
@@ -16,8 +17,9 @@ interface ScaleOptions extends ClusterValues {
 /** `conclave scale`: how many nodes all hosts together keep alive. */
 export function scaleCommand(): Command {
   return addConnectionOptions(new Command('scale'))
-    .description('set how many nodes all agents of a cluster together keep alive')
+    .description('set how many nodes or copies of a program all its agents together keep alive')
     .argument('[nodes]', 'the number of nodes', wholeNumber(1, 10_000))
+    .option('--name <program>', 'the program to scale (default: the agents without a name)')
     .addOption(clusterOption())
     .addOption(
       new Option('--min <nodes>', 'follow the work, with at least this number; 0 needs a hub').argParser(
@@ -32,7 +34,7 @@ export function scaleCommand(): Command {
     .option('--reset', 'let each agent keep its own number of nodes again')
     .addHelpText(
       'after',
-      '\nExamples:\n  $ conclave scale 20 --connect zk1:2181,zk2:2181\n  $ conclave scale --min 2 --max 20 --connect zk1:2181,zk2:2181',
+      '\nExamples:\n  $ conclave scale --name worker --min 0 --max 8\n  $ conclave scale 20 --connect zk1:2181,zk2:2181\n  $ conclave scale --min 2 --max 20 --connect zk1:2181,zk2:2181',
     )
     .action(scale)
 }
@@ -40,18 +42,41 @@ export function scaleCommand(): Command {
 async function scale(nodes: number | undefined, options: ScaleOptions, command: Command): Promise<void> {
   const target = targetOf(nodes, options)
   await withCluster(options, command, async cluster => {
-    await cluster.scale(target)
+    const { name } = options
+    await cluster.scale(target, { name })
     const status = await cluster.status()
-    const { agents } = status
+    const agents = status.agents.filter(({ program }) => program === name)
     const hosts = count(agents.length, 'agent')
     if (target === null) return say(`Each agent keeps its own number of nodes: ${hosts}.`)
+    if (name !== undefined) return tellOfProgram(name, target, { ...status, agents })
     say(`The cluster keeps ${describeTarget(target)} alive, on ${hosts}.`)
     if (agents.length === 0) say('Agents start the nodes. Run `conclave up` on each machine.')
-    if (hasSeveralPrograms(status))
+    if (hasSeveralPrograms({ ...status, agents }))
       warn(
-        "the agents run different programs, which share this number, so a program can lose all its copies; 'conclave scale --reset' undoes that.",
+        "the agents run different programs, which share this number, so a program can lose all its copies; run 'conclave scale --reset', and give each 'conclave up' a --name.",
       )
   })
+}
+
+/** `agents` are the agents of this program. */
+function tellOfProgram(
+  name: string,
+  { min, max }: FleetTarget,
+  { agents, programs = [] }: ClusterStatus,
+): void {
+  const copies = `${min === max ? max : `${min} to ${max}`} ${max === 1 ? 'copy' : 'copies'}`
+  say(`The cluster keeps ${copies} of ${name} alive, on ${count(agents.length, 'agent')}.`)
+  if (agents.length === 0)
+    return warn(
+      `no agent runs ${name}; start one with 'conclave up --name ${name}', or undo this with 'conclave scale --name ${name} --reset'.`,
+    )
+  const runsTasks =
+    programs.some(program => program.name === name && program.queues !== undefined) ||
+    agents.some(agent => agent.copies?.some(({ isNode }) => isNode))
+  if (min < max && !runsTasks)
+    warn(
+      `${name} has not run tasks, and autoscaling follows only tasks, so it will shrink to ${Math.max(1, min)}; give a web server a fixed number.`,
+    )
 }
 
 /** Tells programs apart by the queues that their copies serve, and by whether they join the cluster. */

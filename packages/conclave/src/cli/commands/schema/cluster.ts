@@ -176,6 +176,7 @@ export const Status = z.object({
     .array(z.object({ version: z.string().nullable(), nodeIds: z.array(z.string()) }))
     .describe('The nodes that answer, by their release of Conclave. `null` stands for 0.3.0 or earlier.'),
   ...Fleet.shape,
+  programs: z.array(contract.Program).optional().describe('Absent if no program has an agent or a target.'),
   partitions: z
     .array(z.string())
     .describe('The node to which each partition is assigned, from partition 0 on.'),

@@ -1,11 +1,11 @@
 import { hubOf, isHubUrl, withoutSecret } from '@conclave/client'
 import type { Agent, AgentNode, Cluster } from '@conclave/cluster'
-import { forShell, definedOf, messageOf, UsageError, WorkingFolder } from '@conclave/core'
+import { formatEndpoint, forShell, definedOf, messageOf, UsageError, WorkingFolder } from '@conclave/core'
 import { Command, Option } from 'commander'
 import { auditLogger } from '../../input/access-options.ts'
 import { addConnectionOptions, connectionOf, type ConnectionValues } from '../../input/connection-options.ts'
 import { aborted, interruptSignal } from '../../interrupt.ts'
-import { showNodeWarnings } from '../../../api/local-cluster/node-log.ts'
+import { nodeLogger, showNodeWarnings } from '../../../api/local-cluster/node-log.ts'
 import { addNodeOptions, type NodeValues } from '../../input/node-options.ts'
 import { nodesOption, verboseLogger } from '../../input/options.ts'
 import { duration, hex, say, sayAt, warn } from '../../terminal/output.ts'
@@ -14,13 +14,16 @@ import { dashboardTrustOption, type DashboardTrust } from '../../input/trust-opt
 import { tellDashboard, TOKEN_VARIABLE, tokensOfEnvironment } from '../../connecting/dashboard-access.ts'
 import { reportOutages } from '../../connecting/report-outages.ts'
 import { parseTaskModules } from '../../input/task-modules.ts'
-import { positiveDuration } from '../../input/quantities.ts'
+import { megabytes, positiveDuration } from '../../input/quantities.ts'
 import { checkProgram } from '../../guard/check-program.ts'
+import { addListenOptions, stablePortOf, type ListenValues } from './listen-options.ts'
 import { probesOf, serveAgentProbes } from './probes.ts'
 import { sourcesOf, watchSources } from './watch-sources.ts'
 import { loadTaskFiles, watchTasks } from './watch-tasks.ts'
 
-interface UpOptions extends ConnectionValues, NodeValues {
+interface UpOptions extends ConnectionValues, NodeValues, ListenValues {
+  readonly name?: string
+  readonly maxMemory?: number
   readonly dataDir?: string
   readonly nodes: number
   readonly watch?: boolean
@@ -40,6 +43,12 @@ export function upCommand(): Command {
     .description('run nodes, or copies of any program, until Ctrl-C; those that die are replaced')
     .argument('[program...]', 'a program and its arguments, after -- (default: nodes that run --tasks)')
     .addOption(nodesOption())
+    .option('--name <program>', "the program's name for scale, restart, status and its log lines")
+    .option(
+      '--max-memory <size>',
+      'gracefully replace a copy that uses more memory, such as 512MB',
+      megabytes,
+    )
     .option('--watch', 'restart the nodes when their source files change')
     .addOption(
       new Option(
@@ -59,7 +68,7 @@ export function upCommand(): Command {
       '-d, --data-dir <folder>',
       "the folder of the embedded server; the same as --connect 'embedded:<folder>'",
     )
-  return addNodeOptions(command)
+  return addNodeOptions(addListenOptions(command))
     .addHelpText(
       'after',
       `
@@ -70,6 +79,7 @@ For a program, --port is the range of PORT, and --drain-timeout the time until S
 A copy of it is up when --check passes, and is replaced after three failures.
 
 Examples:
+  $ conclave up --name web -n 3 --listen 0.0.0.0:3000 --max-memory 512MB -- node web.js
   $ conclave up -n 3 --check 'http://127.0.0.1:$PORT/health' -- node app.js
   $ conclave up --nodes 4 --tasks ./tasks.js --cluster words`,
     )
@@ -79,6 +89,7 @@ Examples:
 async function up(program: readonly string[], options: UpOptions, command: Command): Promise<void> {
   const hasProgram = program.length > 0
   if (hasProgram) checkProgramUse(program, command)
+  const listen = stablePortOf(options, hasProgram)
   const signal = interruptSignal()
   withholdOperatorVariables()
   const { connect: _, dashboardTrust, port: ports, ...others } = options
@@ -101,6 +112,8 @@ async function up(program: readonly string[], options: UpOptions, command: Comma
   showNodeWarnings('warn')
   const starting = startLocalAgent({
     ...others,
+    listen,
+    maxMemoryBytes: options.maxMemory && options.maxMemory * 2 ** 20,
     command: hasProgram ? program : undefined,
     healing: definedOf({ startTimeoutMs: options.startTimeout, maxSilenceMs: options.freezeTimeout }),
     overlap: options.overlap ? undefined : false,
@@ -113,11 +126,14 @@ async function up(program: readonly string[], options: UpOptions, command: Comma
     maxTaskHeapMb: options.maxTaskHeap,
     checks: options.check,
     checkIntervalMs: options.checkInterval,
+    // These features report through the agent's log. `tellOfNodes` covers the rest.
+    ...((options.name ?? listen ?? options.maxMemory) !== undefined && nodeLogger()),
     ...verboseLogger(command),
     signal,
   })
   await using local = await explainConnecting(servers, starting)
   tellOfNodes(local.agent, hasProgram, signal)
+  if (options.listen !== undefined) say(`The program is at http://${formatEndpoint(options.listen)}`)
   await using cluster = await connectCluster({
     ...connectionOf(options),
     waitForRestart: true,

@@ -1,0 +1,79 @@
+import type { Readable, Writable } from 'node:stream'
+import { isRecord, parseJson } from '@conclave/core'
+
+/** A longer line is split. */
+export const MAX_LINE_BYTES = 1024 * 1024
+/** Back-pressure cannot slow down a copy that has ended. So output is dropped while this much waits for the reader. */
+export const MAX_UNREAD_BYTES = 8 * 1024 * 1024
+
+/** The bytes dropped for each sink since its last line. */
+const droppedBytes = new WeakMap<Writable, number>()
+
+/** Copies the output of a copy to a stream of the agent, in whole lines that name the copy. A slow reader slows the copy down. */
+export class LabelledOutput {
+  /** Resolves when the source has no more output. */
+  readonly ended: Promise<void>
+  readonly #source: Readable
+  readonly #sink: Writable
+  readonly #label: string
+  /** The unfinished line. Latin-1 keeps the bytes of any encoding. */
+  #rest = ''
+  #isFlushing = false
+
+  constructor(source: Readable, sink: Writable, label: string) {
+    this.#source = source
+    this.#sink = sink
+    this.#label = label
+    if (!droppedBytes.has(sink)) {
+      droppedBytes.set(sink, 0)
+      // The copies must outlive the reader of their logs.
+      sink.on('error', () => {})
+    }
+    source
+      .setEncoding('latin1')
+      .on('data', (text: string) => this.#onText(text))
+      .on('error', () => {})
+    this.ended = new Promise(resolve =>
+      source.on('close', () => {
+        if (this.#rest !== '') this.#onText('\n')
+        resolve()
+      }),
+    )
+  }
+
+  /** Call this when the copy has ended. */
+  flush(): void {
+    this.#isFlushing = true
+    this.#source.resume()
+  }
+
+  #onText(text: string): void {
+    let output = ''
+    for (const [index, part] of text.split('\n').entries()) {
+      if (index > 0) output += this.#takeLine()
+      this.#rest += part
+      while (this.#rest.length > MAX_LINE_BYTES) output += this.#takeLine()
+    }
+    if (output !== '') this.#write(output)
+  }
+
+  #takeLine(): string {
+    const line = this.#rest.slice(0, MAX_LINE_BYTES)
+    this.#rest = this.#rest.slice(MAX_LINE_BYTES)
+    const value = line.startsWith('{') ? parseJson(Buffer.from(line, 'latin1')) : undefined
+    if (!isRecord(value)) return `${this.#label} | ${line}\n`
+    // Serializing the value again would round large numbers.
+    return `{"conclaveCopy":"${this.#label}"${Object.keys(value).length === 0 ? '' : ','}${line.slice(1)}\n`
+  }
+
+  #write(output: string): void {
+    const sink = this.#sink
+    const dropped = droppedBytes.get(sink)!
+    const mustDrop = sink.writableLength > MAX_UNREAD_BYTES
+    droppedBytes.set(sink, mustDrop ? dropped + output.length : 0)
+    if (mustDrop) return
+    if (dropped > 0) sink.write(`conclave | dropped ${dropped} bytes of output, because nobody read them\n`)
+    const hasRoom = sink.write(output, 'latin1', () => this.#source.resume())
+    if (!hasRoom && !this.#isFlushing) this.#source.pause()
+  }
+}

@@ -1,0 +1,56 @@
+import {
+  checkOptions,
+  MAX_TIMER_MS,
+  UsageError,
+  type Endpoint,
+  type Logger,
+  type OptionNames,
+} from '@conclave/core'
+
+/** One HTTP port in front of the healthy copies of an agent. */
+export interface StablePortOptions {
+  /** Default `127.0.0.1`. */
+  readonly host?: string | undefined
+  /** From 1 to 65535. */
+  readonly port: number
+  /** Whether to keep the `X-Forwarded-*` headers of clients. Set it only if your own proxy is the only client. Default `false`. */
+  readonly trustProxy?: boolean | undefined
+  /** How many requests may wait for the response of one copy. Further requests get the status 503. Default 256. */
+  readonly maxPendingRequests?: number | undefined
+  /** The port closes further connections at once. Default 10,000. */
+  readonly maxConnections?: number | undefined
+  /** A connection without traffic closes after this time, and its waiting request gets the status 504. Default 75,000 ms. */
+  readonly idleTimeoutMs?: number | undefined
+}
+
+/** The agent's view of its proxy. @internal */
+export interface StablePort {
+  /** Sends new requests only to these copies. */
+  route(copies: readonly Endpoint[]): void
+  /** Resolves when the copy on this port has no open request. Take the copy out of the routes first. */
+  drain(port: number): Promise<void>
+  close(): Promise<void>
+}
+
+/** Rejects with `ListenError`. @internal */
+export type OpenStablePort = (options: StablePortOptions, logger: Logger) => Promise<StablePort>
+
+const OPTIONS: OptionNames<StablePortOptions> = {
+  host: true,
+  port: true,
+  trustProxy: true,
+  maxPendingRequests: true,
+  maxConnections: true,
+  idleTimeoutMs: true,
+}
+
+/** Throws `UsageError`. */
+export function checkStablePort(options: StablePortOptions): void {
+  checkOptions('listen', options, OPTIONS)
+  const { port, maxPendingRequests = 1, maxConnections = 1, idleTimeoutMs = 1 } = options
+  for (const [name, value] of Object.entries({ port, maxPendingRequests, maxConnections, idleTimeoutMs })) {
+    const max = name === 'port' ? 65_535 : MAX_TIMER_MS
+    if (!Number.isInteger(value) || value < 1 || value > max)
+      throw new UsageError(`listen.${name} is ${value}; it must be a whole number from 1 to ${max}`)
+  }
+}

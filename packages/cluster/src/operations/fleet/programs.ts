@@ -1,0 +1,90 @@
+import { UsageError } from '@conclave/core'
+import type { CopyInfo, ProgramHealth } from '../../base/members/agent-record.ts'
+import type { FleetSettings, FleetTarget } from '../../base/znodes/fleet-records.ts'
+import type { ProgramRecord } from '../../base/znodes/program-records.ts'
+import type { ListedAgent } from './shares.ts'
+
+/** A program that agents keep alive, summed over all hosts. */
+export interface ProgramInfo extends ProgramHealth {
+  /** `null` stands for all agents without a name. */
+  readonly name: string | null
+  /** `null`: each agent keeps its own number of copies. */
+  readonly target: FleetTarget | null
+  /** The queues that a named target autoscales on. Absent until a copy has offered to run tasks. */
+  readonly queues?: readonly string[] | undefined
+}
+
+/** This many failures of one replica are a crash loop. */
+export const CRASH_LOOP_FAILURES = 3
+
+/** Lists each program that has an agent or a target, the unnamed program first. */
+export function programsOf(
+  agents: readonly ListedAgent[],
+  settings: FleetSettings,
+  records: ReadonlyMap<string, ProgramRecord>,
+): ProgramInfo[] {
+  const names = [...new Set([...namesOf(agents), ...records.keys()])].sort()
+  return [null, ...names].flatMap(name => {
+    const own = agents.filter(({ program = null }) => program === name)
+    const record = name === null ? undefined : records.get(name)
+    const target = name === null ? settings.target : (record?.target ?? null)
+    if (own.length === 0 && target === null) return []
+    return {
+      name,
+      target,
+      queues: record?.serves?.queues,
+      ...totalOf(own, target?.min ?? 0, settings.drained),
+    }
+  })
+}
+
+/** Throws `UsageError` if a command without a name would reach no agent, although there are agents. */
+export function demandUnnamed(verb: 'scale' | 'restart', agents: readonly ListedAgent[]): void {
+  if (agents.length > 0 && agents.every(({ program }) => program !== undefined))
+    throw new UsageError(
+      `name the program to ${verb}, with --name or the option \`name\`: ${namesOf(agents).join(', ')}`,
+    )
+}
+
+export function namesOf(agents: readonly ListedAgent[]): string[] {
+  return [...new Set(agents.flatMap(({ program }) => program ?? []))].sort()
+}
+
+function totalOf(agents: readonly ListedAgent[], min: number, drained: readonly string[]): ProgramHealth {
+  const hosts = agents.map(({ host, health, copies }) => ({ ...(health ?? estimateHealth(copies)), host }))
+  const sum = (field: Exclude<keyof ProgramHealth, 'lastFailure' | 'problem'>): number =>
+    hosts.reduce((total, each) => total + (each[field] ?? 0), 0)
+  const first = (field: 'lastFailure' | 'problem'): string | undefined => {
+    const found = hosts.find(each => each[field] !== undefined)
+    return found && `on ${found.host}, ${found[field]}`
+  }
+  const lacksHost = min > 0 && agents.every(({ host }) => drained.includes(host))
+  const whyNoHost = agents.length === 0 ? 'no agent runs it' : 'all its hosts are drained'
+  return {
+    desired: lacksHost ? min : sum('desired'),
+    ready: sum('ready'),
+    restarts: sum('restarts'),
+    failures: sum('failures'),
+    ...(hosts.some(({ cpu }) => cpu !== undefined) && { memoryBytes: sum('memoryBytes'), cpu: sum('cpu') }),
+    lastFailure: first('lastFailure'),
+    problem: lacksHost ? whyNoHost : first('problem'),
+  }
+}
+
+/** Agents up to 0.6.0 report only the present state of their copies. */
+function estimateHealth(copies: readonly CopyInfo[]): ProgramHealth {
+  // During a restart, a place has two copies.
+  const wanted = copies.filter(
+    ({ place, state }, at) => state !== 'drained' && copies.findIndex(each => each.place === place) === at,
+  )
+  const failing = wanted.find(
+    ({ problem, restarts }) => problem !== undefined && restarts >= CRASH_LOOP_FAILURES,
+  )
+  return {
+    desired: wanted.length,
+    ready: wanted.filter(({ state, problem }) => state === 'up' && problem === undefined).length,
+    restarts: wanted.reduce((total, { restarts }) => total + restarts, 0),
+    failures: 0,
+    problem: failing && `copy ${failing.place} fails after ${failing.restarts} restarts: ${failing.problem}`,
+  }
+}

@@ -1,0 +1,64 @@
+import type { StablePortOptions } from '@conclave/cluster'
+import { UsageError, type Endpoint } from '@conclave/core'
+import { InvalidArgumentError, type Command } from 'commander'
+import { positiveDuration, wholeNumber } from '../../input/quantities.ts'
+
+export interface ListenValues {
+  readonly listen?: Endpoint
+  readonly trustProxy?: true
+  readonly maxPending?: number
+  readonly maxConnections?: number
+  readonly idleTimeout?: number
+}
+
+export function addListenOptions(command: Command): Command {
+  return command
+    .option(
+      '--listen <address>',
+      'forward HTTP from HOST:PORT to the healthy copies; a port alone is on 127.0.0.1',
+      parseAddress,
+    )
+    .option('--trust-proxy', "with --listen: keep the X-Forwarded-* headers of the port's clients")
+    .option(
+      '--max-pending <requests>',
+      'with --listen: answer 503 while this many requests wait for each copy (default: 256)',
+      wholeNumber(1, 1_000_000),
+    )
+    .option(
+      '--max-connections <count>',
+      'with --listen: close further connections (default: 10000)',
+      wholeNumber(1, 1_000_000),
+    )
+    .option(
+      '--idle-timeout <duration>',
+      'with --listen: close a connection without traffic (default: 75s)',
+      positiveDuration,
+    )
+}
+
+/** Throws `UsageError`. */
+export function stablePortOf(values: ListenValues, hasProgram: boolean): StablePortOptions | undefined {
+  const { listen, trustProxy, maxPending, maxConnections, idleTimeout } = values
+  if (listen === undefined && (trustProxy ?? maxPending ?? maxConnections ?? idleTimeout) !== undefined)
+    throw new UsageError('--trust-proxy, --max-pending, --max-connections and --idle-timeout need --listen')
+  if (listen !== undefined && !hasProgram)
+    throw new UsageError('--listen needs a program that serves HTTP, after --')
+  return (
+    listen && {
+      ...listen,
+      trustProxy,
+      maxPendingRequests: maxPending,
+      maxConnections,
+      idleTimeoutMs: idleTimeout,
+    }
+  )
+}
+
+function parseAddress(text: string): Endpoint {
+  const [, ipv6, host = ipv6 ?? '127.0.0.1', digits] = /^(?:\[(.+)\]:|([\w.-]+):)?(\d+)$/.exec(text) ?? []
+  const port = Number(digits)
+  if (port >= 1 && port <= 65_535) return { host, port }
+  throw new InvalidArgumentError(
+    'It must be a port from 1 to 65535, or an address such as 0.0.0.0:3000 or [::]:3000.',
+  )
+}

@@ -1,0 +1,174 @@
+import { once } from 'node:events'
+import { createServer, type RequestListener, type Server, type ServerResponse } from 'node:http'
+import { connect, type AddressInfo } from 'node:net'
+import { text } from 'node:stream/consumers'
+import { eventually, freePort } from '@conclave/testing'
+import { expect, onTestFinished, test } from 'vitest'
+import { createProxy } from '../src/api/stable-port/proxy-server.ts'
+
+const host = '127.0.0.1'
+const UPGRADE = 'GET / HTTP/1.1\nHost: a\nConnection: Upgrade\nUpgrade: websocket\n\n'
+const echo: RequestListener = (request, response) =>
+  void text(request).then(
+    body => response.end(JSON.stringify({ ...request.headers, url: request.url, body })),
+    () => {},
+  )
+
+async function listen(server: Server): Promise<number> {
+  await once(server.listen(0, host), 'listening')
+  onTestFinished(() => server.close().closeAllConnections())
+  return (server.address() as AddressInfo).port
+}
+
+/** `null` stands for a copy that has died. */
+async function proxyTo(handlers: readonly (RequestListener | null)[], options = {}) {
+  const copies = handlers.map(handler => handler && createServer({ maxHeaderSize: 32_768 }, handler))
+  const ports = await Promise.all(copies.map(copy => (copy === null ? freePort() : listen(copy))))
+  const { server, backends } = createProxy(options, () => {})
+  backends.route(ports.map(port => ({ host, port })))
+  const port = await listen(server)
+  const open = (request: string) => {
+    const socket = connect(port, host).on('error', () => {})
+    onTestFinished(() => void socket.destroy())
+    let received = ''
+    socket.on('data', data => (received += String(data))).write(request.replaceAll('\n', '\r\n'))
+    const closed = new Promise<string>(resolve => socket.on('close', () => resolve(received)))
+    return { socket, closed, until: (part: string) => eventually(() => received.includes(part)) }
+  }
+  return {
+    copies,
+    open,
+    ask: (init?: RequestInit) => fetch(`http://${host}:${port}/`, init),
+    drain: () => (backends.route([]), backends.drain(ports[0]!)),
+  }
+}
+
+test('stable port - keeps forwarding headers only from a trusted proxy', async () => {
+  const headers = {
+    'x-forwarded-for': '192.0.2.1',
+    'x-forwarded-proto': 'https',
+    x_forwarded_for: '192.0.2.1',
+    forwarded: 'for=192.0.2.1',
+  }
+  const seen = async (options: object) => (await (await proxyTo([echo], options)).ask({ headers })).json()
+  const distrusted = await seen({})
+  expect(distrusted).toMatchObject({ 'x-forwarded-for': host, 'x-forwarded-proto': 'http' })
+  expect(JSON.stringify(distrusted)).not.toContain('192.0.2.1')
+  expect(await seen({ trustProxy: true })).toMatchObject({
+    ...headers,
+    'x-forwarded-for': `192.0.2.1, ${host}`,
+  })
+})
+
+test.each([
+  ['HTTP/1.0', 'GET //a/../b?c HTTP/1.0\n\n', '"url":"//a/../b?c"'],
+  ['no body', 'POST / HTTP/1.0\n\n', '"content-length":"0"'],
+  [
+    'chunks',
+    'GET / HTTP/1.1\nHost: a\nConnection: close\nTransfer-Encoding: chunked\n\n2\nhi\n0\n\n',
+    '"body":"hi"',
+  ],
+  [
+    'a length that Connection lists',
+    'GET / HTTP/1.0\nConnection: content-length\nContent-Length: 2\n\nhi',
+    '"body":"hi"',
+  ],
+  [
+    'an offer of h2c',
+    'POST / HTTP/1.1\nHost: a\nConnection: Upgrade\nUpgrade: h2c\nContent-Length: 2\n\nhi',
+    '"body":"hi"',
+  ],
+  ['a refused WebSocket', UPGRADE, '200 OK'],
+  ['pipelining', 'GET /1 HTTP/1.1\nHost: a\n\nGET /2 HTTP/1.1\nHost: a\n\n', '"url":"/2"'],
+  ['two lengths', 'POST / HTTP/1.1\nHost: a\nContent-Length: 2\nTransfer-Encoding: chunked\n\n', '400 Bad'],
+  ['headers below the limit', `GET / HTTP/1.0\nA: ${'a'.repeat(16_350)}\n\n`, '200 OK'],
+  ['headers above the limit', `GET / HTTP/1.0\nA: ${'a'.repeat(16_385)}\n\n`, '431 Request'],
+])('stable port - answers a request with %s', async (_, request, expected) => {
+  await (await proxyTo([echo])).open(request).until(expected)
+})
+
+test('stable port - sends any request to another copy after a refused connection', async () => {
+  const { ask } = await proxyTo([null, null, echo])
+  for (const body of ['a', 'b', 'c'.repeat(200_000)])
+    expect(await (await ask({ method: 'POST', body })).json()).toMatchObject({ body })
+  for (const copies of [[], [null]]) expect((await (await proxyTo(copies)).ask()).status).toBe(503)
+})
+
+test.each([
+  ['GET', 1, 200, 2],
+  ['GET', 3, 502, 2],
+  ['POST', 1, 502, 1],
+])(
+  'stable port - a %s that kills %d copies gets %d after %d tries',
+  async (method, deaths, status, tries) => {
+    let count = 0
+    const { ask } = await proxyTo(
+      Array(3).fill((_, response) => (++count > deaths ? response.end() : response.destroy())),
+    )
+    expect([(await ask({ method })).status, count]).toEqual([status, tries])
+  },
+)
+
+test('stable port - sheds requests above the limit, recovers, and drains', async () => {
+  const held: ServerResponse[] = []
+  const { ask, open, drain } = await proxyTo([(_, response) => void held.push(response)], {
+    maxPendingRequests: 2,
+  })
+  const impatient = open('GET / HTTP/1.1\nHost: a\n\n')
+  await eventually(() => held.length === 1)
+  const admitted = [ask()]
+  await eventually(() => held.length === 2)
+  expect((await ask()).status).toBe(503)
+  impatient.socket.destroy()
+  await once(held[0]!, 'close')
+  admitted.push(ask())
+  await eventually(() => held.length === 3)
+  const drained = drain().then(() => held[2]!.writableEnded)
+  expect((await ask()).status).toBe(503)
+  for (const response of held) response.end()
+  expect(await Promise.all([drained, ...admitted])).toMatchObject([true, { status: 200 }, { status: 200 }])
+})
+
+test('stable port - bounds connections and idle time', async () => {
+  const { open } = await proxyTo([echo], { maxConnections: 1 })
+  await open('GET / HTTP/1.1\nHost: a\n\n').until('200 OK')
+  expect(await open('GET / HTTP/1.0\n\n').closed).toBe('')
+  const hanging = await proxyTo([() => {}], { idleTimeoutMs: 300 })
+  const answers = await Promise.all(
+    ['GET /', 'GET / HTTP/1.0\n\n', UPGRADE].map(each => hanging.open(each).closed),
+  )
+  expect(answers.map(answer => answer.slice(9, 12))).toEqual(['', '504', '504'])
+})
+
+test('stable port - streams a response, and passes its failure on', async () => {
+  let stream!: ServerResponse
+  const { ask } = await proxyTo([
+    (_, response) => (stream = response.setHeader('set-cookie', ['a=1', 'b=2'])).flushHeaders(),
+  ])
+  const { headers, body } = await ask()
+  expect(headers.getSetCookie()).toEqual(['a=1', 'b=2'])
+  const reader = body!.getReader()
+  stream.write('first')
+  expect((await reader.read()).value).toHaveLength(5)
+  stream.destroy()
+  await expect(reader.read()).rejects.toThrow('terminated')
+})
+
+test('stable port - carries WebSockets and event streams until their copy drains', async () => {
+  const { copies, ask, open, drain } = await proxyTo([(_, response) => response.flushHeaders()], {
+    maxPendingRequests: 1,
+  })
+  copies[0]!.on('upgrade', (_, socket) => {
+    socket
+      .on('error', () => {})
+      .write('HTTP/1.1 101 OK\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\nhello ')
+    socket.pipe(socket)
+  })
+  const client = open(`${UPGRADE}early `)
+  await client.until('hello early ')
+  client.socket.write('late')
+  await client.until('hello early late')
+  const events = await ask({ headers: { accept: 'text/event-stream' } })
+  await Promise.all([drain(), client.closed])
+  expect(await events.text()).toBe('')
+})

@@ -1,0 +1,25 @@
+import { z } from 'zod'
+import { FleetTarget } from './fleet.ts'
+
+const Count = z.int().min(0)
+
+/** A program that agents keep alive, summed over all hosts. */
+export const Program = z.object({
+  name: z.string().nullable().describe('`null` stands for all agents without a name.'),
+  target: FleetTarget.nullable().describe('`null`: each agent keeps its own number of copies.'),
+  queues: z.array(z.string()).readonly().optional().describe('The queues that a named target autoscales on.'),
+  desired: Count.describe('How many copies should run.'),
+  ready: Count.describe('How many copies are up and healthy.'),
+  restarts: Count.describe('How many copies the running agents have replaced, for any reason.'),
+  failures: Count.describe(
+    'Copies that have crashed, frozen, failed their checks or exceeded the memory limit.',
+  ),
+  memoryBytes: Count.optional().describe('The resident memory of all processes.'),
+  cpu: z.number().optional().describe('The CPU usage of all processes, where 1 is one core.'),
+  lastFailure: z
+    .string()
+    .optional()
+    .describe('The exit code or other cause of the latest failure on a host.'),
+  problem: z.string().optional().describe('Describes a crash loop or a lasting shortfall.'),
+})
+export type Program = z.infer<typeof Program>

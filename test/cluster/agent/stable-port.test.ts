@@ -1,0 +1,143 @@
+import { eventually, freePort } from '@conclave/testing'
+import { expect, test } from 'vitest'
+import { ask, HANG, isRunning, nextExit, useScenes, web } from './scene.ts'
+
+const open = useScenes()
+
+/** Neither program handles signals. */
+const SLOW =
+  "require('http').createServer((_, response) => setTimeout(() => response.end(String(process.pid)), 100)).listen(process.env.PORT, '127.0.0.1');"
+const PYTHON = `import os, time, http.server, socketserver
+class Handler(http.server.BaseHTTPRequestHandler):
+    def do_POST(self): time.sleep(0.1); self.send_response(200); self.end_headers()
+    def log_message(*_): pass
+socketserver.ThreadingTCPServer(('127.0.0.1', int(os.environ['PORT'])), Handler).serve_forever()`
+
+/** Returns the statuses that four busy clients see. */
+async function statusesDuring(
+  port: number,
+  method: string,
+  action: () => Promise<unknown>,
+): Promise<unknown[]> {
+  const statuses = new Set<unknown>()
+  const request = async (): Promise<number> => {
+    const response = await fetch(`http://127.0.0.1:${port}`, { method })
+    await response.text()
+    return response.status
+  }
+  let isOver = false
+  const clients = Array.from({ length: 4 }, async () => {
+    while (!isOver) statuses.add(await request().catch(String))
+  })
+  await eventually(() => statuses.size > 0)
+  await action().finally(() => (isOver = true))
+  await Promise.all(clients)
+  return [...statuses]
+}
+
+async function expectCleanRestart(command: readonly string[]): Promise<void> {
+  const { agent: start, untilUp } = await open()
+  const port = await freePort()
+  const agent = await start(command, { listen: { port } })
+  await untilUp(1)
+  expect(await statusesDuring(port, 'POST', () => agent.restart({ trialMs: 0 }))).toEqual([200])
+  await agent.close()
+  await expect(ask(port)).rejects.toThrow('fetch failed')
+}
+
+test('stable port - a restart fails no request', { tags: ['quick'] }, () =>
+  expectCleanRestart(['node', '-e', SLOW]),
+)
+
+test('stable port - a restart of a Python program fails no request', { tags: ['curator-and-kazoo'] }, () =>
+  expectCleanRestart(['python3', '-c', PYTHON]),
+)
+
+test('stable port - a killed copy fails no GET', async () => {
+  const { agent, untilUp } = await open()
+  const port = await freePort()
+  await agent(['node', '-e', SLOW], { nodes: 2, listen: { port } })
+  const [victim] = await untilUp(2)
+  expect(
+    await statusesDuring(port, 'GET', () => (process.kill(victim!.pid!, 'SIGKILL'), untilUp(2, [victim!]))),
+  ).toEqual([200])
+})
+
+test('stable port - a blocked, stopped or failing copy gets no requests until it recovers', async () => {
+  const { agent, cluster, untilUp, path, write } = await open({
+    'app.cjs': `import('conclave/client').then(({ ZooKeeper }) => ZooKeeper.connect()).then(() => { ${web('String(process.pid)')} })
+      process.on('SIGUSR2', () => {
+        while (!require('fs').existsSync(__dirname + '/thaw')) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 50)
+      })`,
+  })
+  const port = await freePort()
+  let isSick = false
+  await agent(['node', path('app.cjs')], {
+    nodes: 2,
+    listen: { port },
+    healing: { maxSilenceMs: 600_000 },
+    health: ({ place }) => ({ check: () => place > 0 || !isSick, intervalMs: 100, failuresToRemove: 10_000 }),
+  })
+  const pids = (await untilUp(2)).map(({ pid }) => pid!)
+  const expectServing = async (expected: readonly number[]): Promise<void> => {
+    await eventually(async () => (await cluster.status()).programs![0]!.ready === expected.length, {
+      everyMs: 200,
+    })
+    expect(new Set([await ask(port), await ask(port)].map(Number))).toEqual(new Set(expected))
+  }
+  const signal = (name: string) => () => process.kill(pids[0]!, name)
+  for (const [harm, heal] of [
+    [signal('SIGUSR2'), () => write('thaw', '')],
+    [signal('SIGSTOP'), signal('SIGCONT')],
+    [() => (isSick = true), () => (isSick = false)],
+  ] as const) {
+    harm()
+    await expectServing(pids.slice(1))
+    heal()
+    await expectServing(pids)
+  }
+})
+
+test('stable port - an endless response delays a stop only for the grace period', async () => {
+  const { agent: start, untilUp } = await open()
+  const port = await freePort()
+  const agent = await start(['node', '-e', web("'x'").replace('.end', '.write')], {
+    listen: { port },
+    graceMs: 200,
+  })
+  await untilUp(1)
+  const response = await fetch(`http://127.0.0.1:${port}`)
+  await agent.close()
+  await expect(response.text()).rejects.toThrow('terminated')
+})
+
+test('stable port - explains a program that ignores PORT, and a port that is in use', async () => {
+  const { agent: start } = await open()
+  const listen = { port: await freePort() }
+  const agent = await start(['node', '-e', HANG], { listen, healing: { startTimeoutMs: 500 } })
+  expect((await nextExit(agent)).problem).toContain('does not listen on port')
+  expect(await ask(listen.port)).toBe('no copy is healthy\n')
+  await expect(start(['true'], { listen })).rejects.toThrow(new RegExp(`${listen.port}.* use`))
+})
+
+const LEAKY = `${SLOW} process.on('SIGUSR2', () => (globalThis.leak = Buffer.alloc(2e8, 1)))`
+
+test.each([1, 2])('memory limit - replaces %d copies behind a shell, and fails no request', async nodes => {
+  const { conclave, cluster, untilUp } = await open({ 'app.cjs': LEAKY })
+  const port = await freePort()
+  const up = conclave([
+    ...`up -n ${nodes} --listen ${port} --max-memory 150MB -- sh -c`.split(' '),
+    'node app.cjs; true',
+  ])
+  const old = await untilUp(nodes)
+  await eventually(async () => (await cluster.status()).programs![0]!.memoryBytes! > 2e7, { everyMs: 200 })
+  const pids = await Promise.all(old.map(async copy => Number(await ask(copy.port))))
+  const leak = async (): Promise<void> => {
+    for (const pid of pids) process.kill(pid, 'SIGUSR2')
+    await eventually(() => !pids.some(isRunning))
+    await untilUp(nodes, old)
+  }
+  expect(await statusesDuring(port, 'POST', leak)).toEqual([200])
+  expect(up.stderr).toMatch(/it used 2\d\d MB of memory, above its limit of 150 MB/)
+  expect((await cluster.status()).programs).toMatchObject([{ restarts: nodes, failures: nodes }])
+})
