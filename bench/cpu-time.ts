@@ -9,10 +9,7 @@ export function cpuSecondsOfTree(roots: readonly number[] = [process.pid]): numb
   for (const name of readdirSync('/proc')) {
     if (!/^\d+$/.test(name)) continue
     try {
-      // The name of the command is in parentheses and may contain spaces. Count the fields after it.
-      const fields = readFileSync(`/proc/${name}/stat`, 'latin1').split(') ')[1]!.split(' ')
-      const seconds = (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND
-      parents.set(Number(name), { parent: Number(fields[1]), seconds })
+      parents.set(Number(name), statOf(Number(name)))
     } catch {
       // The process has ended meanwhile.
     }
@@ -20,6 +17,17 @@ export function cpuSecondsOfTree(roots: readonly number[] = [process.pid]): numb
   let total = 0
   for (const [pid, { seconds }] of parents) if (isBelow(pid, roots, parents)) total += seconds
   return total
+}
+
+/** Returns the CPU time in seconds of one process with its threads. Linux only. */
+export function cpuSecondsOf(pid: number): number {
+  return statOf(pid).seconds
+}
+
+function statOf(pid: number): { parent: number; seconds: number } {
+  // The name of the command is in parentheses and may contain spaces. Count the fields after it.
+  const fields = readFileSync(`/proc/${pid}/stat`, 'latin1').split(') ')[1]!.split(' ')
+  return { parent: Number(fields[1]), seconds: (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND }
 }
 
 function isBelow(

@@ -15,6 +15,7 @@ const PROGRAMS = {
   'large-job': 'cluster/large-job',
   nodes: 'cluster/many-nodes',
   overhead: 'cluster/overhead',
+  programs: 'programs/main',
   queues: 'queues/main',
   recipes: 'recipes/main',
   registry: 'registry/main',

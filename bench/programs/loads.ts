@@ -1,0 +1,70 @@
+import { Agent, request } from 'node:http'
+import { setTimeout as sleep } from 'node:timers/promises'
+
+const TIMEOUT_MS = 5_000
+const STEADY_INTERVAL_MS = 20
+
+export interface Answer {
+  readonly method: string
+  readonly sentAtMs: number
+  /** 0 after a timeout or a broken connection. */
+  readonly status: number
+  readonly body: string
+}
+
+export function send(port: number, agent: Agent | false, path = '/', method = 'GET'): Promise<Answer> {
+  const sentAtMs = performance.now()
+  return new Promise(resolve => {
+    let body = ''
+    const end = (status: number): void => resolve({ method, sentAtMs, status, body })
+    const sent = request({ host: '127.0.0.1', port, agent, path, method, timeout: TIMEOUT_MS }, response => {
+      response.on('data', chunk => (body += String(chunk)))
+      response.on('end', () => end(response.statusCode!)).on('error', () => end(0))
+    })
+    sent
+      .on('timeout', () => sent.destroy())
+      .on('error', () => end(0))
+      .end()
+  })
+}
+
+/** Sends 50 slow requests per second, GET and POST in turns, from before `action` until after it. Returns those that fail. */
+export async function failuresDuring(port: number, action: () => unknown): Promise<Answer[]> {
+  const agent = new Agent({ keepAlive: true })
+  const answers: Promise<Answer>[] = []
+  const timer = setInterval(
+    () => answers.push(send(port, agent, '/slow', answers.length % 2 === 0 ? 'GET' : 'POST')),
+    STEADY_INTERVAL_MS,
+  )
+  try {
+    await sleep(1_000)
+    await action()
+    await sleep(2_000)
+  } finally {
+    clearInterval(timer)
+  }
+  const all = await Promise.all(answers)
+  agent.destroy()
+  return all.filter(({ status }) => status !== 200)
+}
+
+/** Keeps each connection busy. Returns the number of answers for each status. */
+export async function saturate(
+  port: number,
+  path: string,
+  connections: number,
+  seconds: number,
+): Promise<Record<number, number>> {
+  const agent = new Agent({ keepAlive: true, maxFreeSockets: connections })
+  const counts: Record<number, number> = {}
+  const endMs = performance.now() + 1_000 * seconds
+  const client = async (): Promise<void> => {
+    while (performance.now() < endMs) {
+      const { status } = await send(port, agent, path)
+      counts[status] = (counts[status] ?? 0) + 1
+    }
+  }
+  await Promise.all(Array.from({ length: connections }, client))
+  agent.destroy()
+  return counts
+}

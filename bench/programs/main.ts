@@ -1,0 +1,106 @@
+// Compares `conclave up --listen` with pm2's cluster mode and a bare proxy. Linux only.
+
+import { setTimeout as sleep } from 'node:timers/promises'
+import { isStillRunning } from '@conclave/core'
+import { EmbeddedServerProcess, eventually } from '@conclave/testing'
+import { Choice, readArguments } from '../arguments.ts'
+import { cpuSecondsOf } from '../cpu-time.ts'
+import { COPIES, startBareProxy, startConclave, startPm2, type Front } from './fronts.ts'
+import { failuresDuring, saturate, send, type Answer } from './loads.ts'
+
+const FREEZE_SECONDS = 75
+const OVERLOAD_CONNECTIONS = 2_000
+
+const ROWS = { cpu, restart, kill, overload, freeze }
+const { rows, rounds, seconds } = readArguments('npm run bench -- programs', {
+  rows: new Choice(Object.keys(ROWS) as (keyof typeof ROWS)[]),
+  rounds: 3,
+  seconds: 5,
+})
+
+type Figures = Record<string, number>
+
+/** Waits until all copies answer, and returns the pid of one. */
+async function awaitCopies({ port }: Front): Promise<number> {
+  const pids = new Set<number>()
+  await eventually(async () => {
+    const { status, body } = await send(port, false)
+    return status === 200 && pids.add(Number(body)).size === COPIES
+  })
+  return [...pids][0]!
+}
+
+function byMethod(failures: readonly Answer[]): Figures {
+  const gets = failures.filter(({ method }) => method === 'GET').length
+  return { 'failed GETs': gets, 'failed POSTs': failures.length - gets }
+}
+
+async function cpu({ port, pid }: Front): Promise<Figures> {
+  await saturate(port, '/', 32, 2)
+  const before = cpuSecondsOf(pid)
+  const { 200: served = 0 } = await saturate(port, '/', 32, seconds)
+  return {
+    'requests/s': served / seconds,
+    "front's CPU µs/request": (1e6 * (cpuSecondsOf(pid) - before)) / served,
+  }
+}
+
+async function restart(front: Front): Promise<Figures> {
+  return byMethod(await failuresDuring(front.port, front.restart!))
+}
+
+async function kill({ port }: Front, victim: number): Promise<Figures> {
+  return byMethod(await failuresDuring(port, () => process.kill(victim, 'SIGKILL')))
+}
+
+/** A copy also dies under the load. */
+async function overload(front: Front, victim: number): Promise<Figures> {
+  const load = saturate(front.port, '/slow', OVERLOAD_CONNECTIONS, seconds)
+  await sleep(500 * seconds)
+  process.kill(victim, 'SIGKILL')
+  const { 200: served = 0, 503: shed = 0, ...others } = await load
+  await awaitCopies(front)
+  const failed = Object.values(others).reduce((sum, count) => sum + count, 0)
+  return { served, shed, failed, 'failed afterwards': (await failuresDuring(front.port, () => {})).length }
+}
+
+async function freeze({ port }: Front, victim: number): Promise<Figures> {
+  let [frozenAtMs, waited] = [0, 0]
+  const failures = await failuresDuring(port, async () => {
+    process.kill(victim, 'SIGUSR2')
+    frozenAtMs = performance.now()
+    for (; waited < FREEZE_SECONDS && isStillRunning({ pid: victim }); waited++) await sleep(1_000)
+  })
+  const isLeft = isStillRunning({ pid: victim })
+  if (isLeft) process.kill(victim, 'SIGKILL')
+  return {
+    ...byMethod(failures),
+    'last failure sent after s': ((failures.at(-1)?.sentAtMs ?? frozenAtMs) - frozenAtMs) / 1_000,
+    'replaced after s': isLeft ? Infinity : waited,
+  }
+}
+
+function mediansOf(runs: readonly Figures[]): Figures {
+  const median = (name: string): number =>
+    runs.map(run => run[name]!).sort((a, b) => a - b)[runs.length >> 1]!
+  return Object.fromEntries(Object.keys(runs[0]!).map(name => [name, Math.round(median(name))]))
+}
+
+const server = await EmbeddedServerProcess.start()
+const fronts: Front[] = []
+try {
+  for (const start of [startConclave, startPm2, startBareProxy])
+    fronts.push(await start(server.connectString))
+  for (const row of rows) {
+    const contenders = fronts.filter(front => row === 'cpu' || front.restart !== undefined)
+    const runs = new Map(contenders.map(front => [front, [] as Figures[]]))
+    const count = row === 'freeze' ? 1 : rounds
+    for (let round = 0; round < count; round++)
+      for (const [front, figures] of runs) figures.push(await ROWS[row](front, await awaitCopies(front)))
+    console.log(`${row}: median of ${count}`)
+    console.table(Object.fromEntries([...runs].map(([{ name }, figures]) => [name, mediansOf(figures)])))
+  }
+} finally {
+  await Promise.all(fronts.map(front => front.close()))
+  await server.close()
+}
