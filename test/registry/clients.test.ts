@@ -127,6 +127,7 @@ resolvers conclave
 listen web
   bind 127.0.0.1:${port}
   balance roundrobin
+  option redispatch
   server-template web 4 _web._tcp.service.consul resolvers conclave resolve-opts allow-dup-ip init-addr none
 `
     writeFileSync(join(folder.path, 'haproxy.cfg'), configuration)
