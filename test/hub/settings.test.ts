@@ -2,11 +2,11 @@ import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { EmbeddedServer } from '@conclave/server'
 import { eventually, temporaryFolder } from '@conclave/testing'
-import { connectCluster, joinCluster, startAgent, startLocalCluster, ZooKeeper } from 'conclave'
+import { connectCluster, joinCluster, startAgent, ZooKeeper } from 'conclave'
 import * as client from 'conclave/client'
 import { afterEach, expect, test, vi } from 'vitest'
 import { conclave, start } from './support/command.ts'
-import { hubScene, TASKS } from './support/scene.ts'
+import { hubScene } from './support/scene.ts'
 
 afterEach(() => void vi.unstubAllEnvs())
 
@@ -34,11 +34,6 @@ test('settings - a program takes servers, credentials and the session timeout fr
   expect(zk.endpoint!.port).toBe(server.endpoint.port)
   expect(zk.session.negotiatedTimeoutMs).toBe(17_000)
   expect(await zk.whoAmI()).toContainEqual({ authScheme: 'digest', user: 'ada' })
-
-  vi.stubEnv('CONCLAVE_CLIENT_CONFIG', undefined)
-  vi.stubEnv('CONCLAVE_CONNECT', server.connectString)
-  await using local = await startLocalCluster({ tasks: TASKS, nodes: 1 })
-  expect(local.connect).toBe(server.connectString)
 })
 
 test.each([
@@ -53,7 +48,6 @@ test.each([
   await expect(connectCluster()).rejects.toMatchObject(refusal)
   await expect(joinCluster({})).rejects.toMatchObject(refusal)
   await expect(startAgent({ nodes: 0, command: ['true'] })).rejects.toMatchObject(refusal)
-  await expect(startLocalCluster({ tasks: TASKS })).rejects.toMatchObject(refusal)
 })
 
 test('settings - the variables of a hub may have quotes', async () => {

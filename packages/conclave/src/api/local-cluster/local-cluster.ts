@@ -7,6 +7,7 @@ import {
   adaptLogger,
   checkOptions,
   UsageError,
+  warnOnce,
   WorkingFolder,
   type Logger,
   type OptionNames,
@@ -18,12 +19,7 @@ import { builtModule } from '../../built-module.ts'
 import { checkOfCopy } from '../parse-check.ts'
 import { startUntilUp } from './start-until-up.ts'
 import { checkPortRange } from '../port-range.ts'
-import {
-  CLIENT_CONFIG_VARIABLE,
-  connectionOfEnvironment,
-  connectOfEnvironment,
-  variable,
-} from '../settings.ts'
+import { CLIENT_CONFIG_VARIABLE, CONNECT_VARIABLE, variable } from '../settings.ts'
 import { openStablePort } from '../stable-port/open-stable-port.ts'
 import type { NodeExports } from './node-exports.ts'
 import { nodeLogger } from './node-log.ts'
@@ -32,7 +28,7 @@ import type { NodeArguments } from './node-main.ts'
 export interface LocalClusterOptions extends NodeExports {
   /** How many nodes to keep alive on this machine. Default 4. */
   readonly nodes?: number | undefined
-  /** Default: the embedded server on `dataDir` if that is set, or else `CONCLAVE_CONNECT`, or else the project's embedded server. */
+  /** Default: the servers in `clientConfig`, or else the embedded server on `dataDir`. `CONCLAVE_CONNECT` has no effect here. */
   readonly connect?: string | undefined
   /** The folder of the embedded server. Default: the project's own (`defaultDataFolder`). Not with `connect`. */
   readonly dataDir?: string | undefined
@@ -159,12 +155,10 @@ export async function startLocalAgent(options: LocalAgentOptions): Promise<Local
   if (options.connect !== undefined && options.dataDir !== undefined) {
     throw new UsageError('`connect` names the servers and `dataDir` starts one: pass only one of them')
   }
-  const isPlaced = (options.connect ?? options.dataDir) !== undefined
-  const file = options.clientConfig ?? (isPlaced ? undefined : variable(CLIENT_CONFIG_VARIABLE) || undefined)
-  const clientConfig = file === undefined ? undefined : folder.locate(file)
-  const own = options.clientConfig === undefined ? undefined : readClientConfig(clientConfig!)
-  const config = own ?? (isPlaced ? {} : connectionOfEnvironment())
-  const servers = isPlaced ? undefined : (config.connect ?? connectOfEnvironment())
+  const clientConfig = options.clientConfig === undefined ? undefined : folder.locate(options.clientConfig)
+  const config = clientConfig === undefined ? {} : readClientConfig(clientConfig)
+  const servers = options.dataDir === undefined ? config.connect : undefined
+  if ((options.connect ?? options.dataDir ?? servers) === undefined) warnOfIgnoredVariable(options)
   const target = resolveTarget(options.connect ?? servers ?? `embedded:${options.dataDir ?? ''}`)
   const connect = target instanceof EmbeddedEngine ? `embedded:${target.folder}` : (target as string)
   const cluster = options.cluster ?? 'default'
@@ -252,6 +246,17 @@ export async function startLocalAgent(options: LocalAgentOptions): Promise<Local
     throw error
   }
   return { connect, cluster, agent, close, [Symbol.asyncDispose]: close }
+}
+
+/** A local cluster ignores the environment, because a test's stubs would otherwise run the tasks of a real cluster. */
+function warnOfIgnoredVariable({ clientConfig }: LocalClusterOptions): void {
+  const names = clientConfig === undefined ? [CONNECT_VARIABLE, CLIENT_CONFIG_VARIABLE] : [CONNECT_VARIABLE]
+  const name = names.find(each => variable(each))
+  if (name === undefined || variable(name) === 'embedded:') return
+  warnOnce(
+    `startLocalCluster ignores ${name} and starts a private cluster, but a bare connectCluster() follows the variable; ` +
+      'use connectCluster({ connect: local.connect }), or pass `connect` to startLocalCluster',
+  )
 }
 
 /** Returns the URL under which later deployments will have the module. */
