@@ -7,8 +7,13 @@ const NAME = /^[^\S\n]*(?:export[ \t]+)?(?:([\w.-]+):[ \t]|([^\s#=][^#=\n]*)=)/g
 /** What may follow a closing quote. */
 const END = String.raw`(?=[^\S\n]*(?:[,;][^\S\n]*)?(?:#|\n|$))`
 
+/** A line break before another variable or a comment. */
+const NEXT_ENTRY = String.raw`\n(?:[^\S\n]*(?:#|[\w.-]+:[ \t])|[^\n='"\x60]+=)`
+
 /** The forms of a quoted value, in order of precedence. The value may have several lines. */
 const QUOTED = [
+  // A backslash escapes a quote if an unescaped quote closes the value before the next entry.
+  String.raw`\s*(['"\x60])((?:(?!\1)[^])*\\\1(?:\\\1|(?!\1|${NEXT_ENTRY})[^])*)(?<![^\\]\\)\1${END}`,
   // The next quote closes the value, also behind the backslash of a folder.
   String.raw`\s*(['"\x60])((?:(?!\1)[^])*)\1(?!(?<=\\.)#)${END}`,
   // The value contains escaped quotes, and keeps their backslashes.
