@@ -2,11 +2,13 @@ import { Argument, Option, type Command } from 'commander'
 import { addConnectionOptions, type ConnectionValues } from '../input/connection-options.ts'
 import { checkOwnPath } from '../input/znode-path.ts'
 import { duration } from '../input/quantities.ts'
+import { DEFAULT_CHILDREN_DELAY_MS } from './orderly-stop.ts'
 
 // Options shared by the commands that run a program.
 
 export interface ProgramValues extends ConnectionValues {
   readonly killAfter?: number
+  readonly stopChildrenAfter?: number
 }
 
 /** Adds the program as the last argument, and the options for its session and its end. */
@@ -19,6 +21,14 @@ export function addProgramOptions(command: Command): Command {
         'how long the program has between SIGTERM and SIGKILL when its lease ends (default: a tenth of the session timeout)',
       ).argParser(duration),
     )
+    .addOption(stopChildrenOption())
+}
+
+export function stopChildrenOption(): Option {
+  return new Option(
+    '--stop-children-after <duration>',
+    `how long the program has after SIGTERM until its child processes get SIGTERM too, or 'never' (default: ${DEFAULT_CHILDREN_DELAY_MS / 1_000}s)`,
+  ).argParser(text => (text === 'never' ? Infinity : duration(text)))
 }
 
 /** The argument for the znode that all contenders name. */

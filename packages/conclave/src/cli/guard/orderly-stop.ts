@@ -1,16 +1,26 @@
 import { readlinkSync } from 'node:fs'
-import { membersOfGroup, nodeClock, processGroups, signalProcess, sleep } from '@conclave/core'
+import { membersOfGroup, nodeClock, processGroups, signalProcess, sleep, type Timer } from '@conclave/core'
 
+/** Equals the grace period that an agent gives a program. */
+export const DEFAULT_CHILDREN_DELAY_MS = 35_000
 /** After the end of the first process, a parent delays the SIGTERM for its children by at most this time. */
 const MAX_DELAY_MS = 5_000
 const POLL_MS = 50
 
-/** Passes a request to stop on to a program. Its helpers get SIGTERM only after its end, because it may need them to finish. */
+/**
+ * Passes a request to stop on to a program. The program may need its children to finish, so they get SIGTERM after its end. It may
+ * also wait for them, so they get SIGTERM after `childrenDelayMs` at the latest.
+ */
 export class OrderlyStop {
   readonly #groupId: number
+  readonly #childrenDelayMs: number
+  /** The children that have got SIGTERM. Many programs take a second one as an order to exit at once. */
+  readonly #asked = new Set<number>()
+  #timer: Timer | undefined
   #state: 'running' | 'asked' | 'ended' = 'running'
 
-  constructor(groupId: number) {
+  constructor(groupId: number, childrenDelayMs: number = DEFAULT_CHILDREN_DELAY_MS) {
+    this.#childrenDelayMs = childrenDelayMs
     this.#groupId = groupId
   }
 
@@ -22,18 +32,31 @@ export class OrderlyStop {
     }
     this.#state = 'asked'
     signalProcess(this.#groupId, name)
+    if (this.#childrenDelayMs < Infinity)
+      this.#timer ??= nodeClock.setTimer(this.#childrenDelayMs, () => this.#askChildren(), { unref: true })
   }
 
   /** Resolves when the request has reached all other processes. */
   async onProgramEnded(): Promise<void> {
     const wasAsked = this.#state === 'asked'
     this.#state = 'ended'
+    this.#timer?.cancel()
     if (wasAsked) await this.#askParentsFirst()
+  }
+
+  #askChildren(): void {
+    const members = membersOfGroup(this.#groupId)
+    if (members === undefined) return void processGroups().signal(this.#groupId, 'SIGTERM')
+    for (const { pid } of members) if (pid !== this.#groupId) this.#ask(pid)
+  }
+
+  #ask(pid: number): void {
+    this.#asked.add(pid)
+    signalProcess(pid, 'SIGTERM')
   }
 
   /** The first process may have been a wrapper such as `npm start`, which ends before the real program. */
   async #askParentsFirst(): Promise<void> {
-    const asked = new Set<number>()
     const deadlineMs = nodeClock.nowMs() + MAX_DELAY_MS
     for (;;) {
       const members = membersOfGroup(this.#groupId)
@@ -43,12 +66,11 @@ export class OrderlyStop {
       const shells = new Set<number>()
       for (const [pid, parent] of parents) {
         const mustWait = parents.has(parent) && !shells.has(parent) && !isLate
-        if (asked.has(pid) || mustWait) continue
+        if (this.#asked.has(pid) || mustWait) continue
         if (!endsByItself(pid)) shells.add(pid)
-        asked.add(pid)
-        signalProcess(pid, 'SIGTERM')
+        this.#ask(pid)
       }
-      if (members.every(({ pid }) => asked.has(pid))) return
+      if (members.every(({ pid }) => this.#asked.has(pid))) return
       await sleep(nodeClock, POLL_MS)
     }
   }

@@ -9,12 +9,15 @@ const OTHER_SIGNALS = ['SIGUSR1', 'SIGUSR2', 'SIGWINCH'] as const
 /** Passes the signals of this process on to its program. Without a program, a request to stop aborts the waits. */
 export class SignalRelay {
   readonly #stopping = new AbortController()
+  readonly #childrenDelayMs: number | undefined
   #stoppedBy: NodeJS.Signals | undefined
   /** The running program. It leads its process group. */
   #pid: number | undefined
   #stop: OrderlyStop | undefined
 
-  constructor() {
+  /** See `OrderlyStop` for the delay. */
+  constructor(childrenDelayMs?: number) {
+    this.#childrenDelayMs = childrenDelayMs
     for (const name of STOP_SIGNALS) {
       process.on(name, () => {
         this.#stoppedBy ??= name
@@ -42,7 +45,7 @@ export class SignalRelay {
   /** Forwards later signals to this program. Also forwards a stop signal that has already arrived. */
   attach(pid: number): void {
     this.#pid = pid
-    this.#stop = new OrderlyStop(pid)
+    this.#stop = new OrderlyStop(pid, this.#childrenDelayMs)
     if (this.#stoppedBy !== undefined) this.#stop.send(this.#stoppedBy)
   }
 

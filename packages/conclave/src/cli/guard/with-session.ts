@@ -28,7 +28,7 @@ export async function withSession(
 ): Promise<void> {
   // Only on Linux does an agent find the program, which has its own group. Elsewhere it must not end this session.
   if (process.platform !== 'linux') delete process.env[AGENT_LINK_VARIABLE]
-  const signals = new SignalRelay()
+  const signals = new SignalRelay(values.stopChildrenAfter)
   const signal = signals.stopping
   const { ZooKeeper } = await import('../../api/connect.ts')
   const { explainConnecting } = await import('../connecting/explain-connecting.ts')

@@ -3,6 +3,7 @@ import type { InstanceFormat } from '@conclave/discovery'
 import { Argument, Command, InvalidArgumentError, Option } from 'commander'
 import { Exit } from '../../exit.ts'
 import { cannotStart } from '../../guard/run-program.ts'
+import { stopChildrenOption } from '../../guard/options.ts'
 import { OrderlyStop } from '../../guard/orderly-stop.ts'
 import { isForegroundJob, startProblemOf, startProgram } from '../../guard/start-program.ts'
 import { withSession } from '../../guard/with-session.ts'
@@ -23,6 +24,7 @@ interface RegisterOptions extends RegistryValues {
   readonly format: InstanceFormat
   readonly check: readonly string[]
   readonly interval?: number
+  readonly stopChildrenAfter?: number
 }
 
 /** `conclave services register`: a program that is an instance of a service while it runs and is healthy. */
@@ -60,6 +62,7 @@ export function registerCommand(): Command {
         positiveDuration,
       ),
     )
+    .addOption(stopChildrenOption())
     .addHelpText(
       'after',
       `
@@ -103,7 +106,7 @@ async function register(
       throw cannotStart(program, startProblemOf(error))
     })
     const over = new AbortController()
-    const stop = new OrderlyStop(groupId)
+    const stop = new OrderlyStop(groupId, options.stopChildrenAfter)
     const exitCode = started.exitCode.then(async code => {
       over.abort()
       await stop.onProgramEnded()
