@@ -28,7 +28,10 @@ test("hub - a revoked token gets 401, although its client runs as the hub's user
   await changeAccess(scene.hub.service.cluster.zk, record => revokeSecret(record, 'guest'))
   await eventually(async () => (await signIn()).status === 401)
   expect(await statuses(ways)).toEqual([401, 401, 401])
-  expect(await statuses([{ authorization: 'Bearer' }, { authorization: 'Basic eDp5' }])).toEqual([401, 401])
+  expect(await statuses([{ authorization: 'Bearer' }, { authorization: 'Basic eDp5' }])).toEqual([200, 200])
+  expect(await statuses([{ authorization: token }, { authorization: 'Basic eDp5', cookie }])).toEqual([
+    401, 401,
+  ])
   expect(await statuses([{}, { cookie: 'conclave_token_1=of-another-dashboard' }])).toEqual([200, 200])
 })
 
@@ -50,6 +53,8 @@ test('--dashboard-trust nobody - a hub and up demand a token from their own user
   ])
   await eventually(async () => (await statusOf(api, { authorization: `Bearer ${tokenOf(url)}` })) === 200)
   expect(await statusOf(api)).toBe(401)
+  for (const authorization of ['Bearer', 'Basic eDp5'])
+    expect(await statusOf(api, { authorization })).toBe(401)
 
   await using up = start([
     'up',

@@ -154,6 +154,8 @@ test('access - only a weak token causes a warning, of the process if there is no
 const GIVEN = { read: 'r', write: 'w' }
 test.each([
   [{}, requestOf(), 'write'],
+  [{}, requestOf('old'), 'write'],
+  [{}, requestOf('old', {}, false), '401 this token is wrong'],
   [{}, requestOf(undefined, { host: '[::1]' }), 'write'],
   [
     {},

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import type { ServerResponse } from 'node:http'
-import type { AccessControl, Grant, Tokens } from '@conclave/core'
+import { bareTokenIn, type AccessControl, type Grant, type Tokens } from '@conclave/core'
 import { parse as parseCookies } from 'hono/utils/cookie'
 import { HttpError } from './problem.ts'
 
@@ -53,11 +53,10 @@ export async function identify(
 function tokenOf(headers: RequestOrigin['headers'], cookieName: string): string | undefined {
   const [, bearer] = /^Bearer (.+)$/i.exec(headers['authorization'] ?? '') ?? []
   const cookies = parseCookies(headers['cookie'] ?? '')
-  // Any other authorization is a wrong token. A proxy may add its own to a valid cookie.
   return (
     bearer ??
     cookies[cookieFor(cookieName, headers['host'])] ??
     cookies[cookieName] ??
-    headers['authorization']
+    bareTokenIn(headers['authorization'])
   )
 }

@@ -42,7 +42,11 @@ export function servePage(app: Hono<never>, policy: AccessPolicy): void {
 
 /** Removes the token from the address, so that it does not stay in the history of the browser. */
 function withToken(token: string, host: string | undefined, { control, cookie }: AccessPolicy): Response {
-  if (control.grantOf(token) === undefined) throw new HttpError(401, 'this token is wrong')
+  if (control.grantOf(token) === undefined) {
+    if (control.policy.hasGivenToken && token !== '') throw new HttpError(401, 'this token is wrong')
+    // A bookmark may have the random token of an earlier start.
+    return new Response(null, { status: 303, headers: { Location: '/' } })
+  }
   const attributes = `HttpOnly; SameSite=Strict; Path=/${control.certificate === undefined ? '' : '; Secure'}`
   const setCookie = `${cookieFor(cookie, host)}=${encodeURIComponent(token)}; ${attributes}`
   return new Response(null, { status: 303, headers: { Location: '/', 'Set-Cookie': setCookie } })

@@ -5,6 +5,7 @@ import { setImmediate } from 'node:timers/promises'
 import {
   answerProbe,
   ConclaveError,
+  bareTokenIn,
   isForLocalhost,
   isFromOtherSite,
   ListenError,
@@ -114,18 +115,20 @@ export class HttpShell {
   }
 
   /** Proxies and monitoring run as other users, and DNS tells them the same without any proof. */
-  #isOpen(request: HttpRequest, need: Need): boolean {
-    const { headers } = request
+  #isOpen({ headers }: HttpRequest, need: Need): boolean {
     if (need !== 'browse' || this.#settings.access.policy.hasGivenToken || isFromOtherSite(headers))
       return false
-    if (this.#tokenOf(request) !== undefined) return false
     if (headers.host !== this.#localHost && !isForLocalhost(headers)) return false
     this.#localHost = headers.host
     return true
   }
 
+  /** Without configured tokens, a wrong token counts as none. Clients often keep the credential of the registry that this one replaces. */
   #tokenOf(request: HttpRequest): string | undefined {
-    return this.#protocol.tokenOf?.(request) ?? tokenIn(request.headers.authorization)
+    const { access } = this.#settings
+    const token = this.#protocol.tokenOf?.(request) ?? tokenIn(request.headers.authorization)
+    if (token === undefined || access.policy.hasGivenToken) return token
+    return access.grantOf(token) === undefined ? undefined : token
   }
 
   async #admit(request: HttpRequest, need: Need, response: ServerResponse): Promise<Answer> {
@@ -194,10 +197,9 @@ function plainRefusal(status: number, message: string): Answer {
   return { status, headers: { 'Content-Type': 'text/plain; charset=utf-8', ...challenge }, body: message }
 }
 
-function tokenIn(authorization: string | undefined): string | undefined {
-  if (authorization === undefined) return undefined
+function tokenIn(authorization: string = ''): string | undefined {
   const [, scheme, value] = /^(Bearer|Basic) (.+)$/i.exec(authorization) ?? []
-  if (scheme?.toLowerCase() !== 'basic') return value ?? authorization
+  if (scheme?.toLowerCase() !== 'basic') return value ?? bareTokenIn(authorization)
   const credentials = Buffer.from(value!, 'base64').toString()
   return credentials.slice(credentials.indexOf(':') + 1)
 }

@@ -56,8 +56,8 @@ export function tokenPolicyOf(given: Tokens, admitOwner: boolean | undefined): T
 }
 
 /**
- * Refuses requests from other web sites, wrong tokens, and requests without a token unless they are the owner's. Otherwise it
- * returns what the client may do.
+ * Refuses requests from other web sites, and requests without a valid token unless they are the owner's. Where the user has
+ * set tokens, it refuses a wrong token of the owner, too. Otherwise it returns what the client may do.
  *
  * A page of another site can send requests through the owner's browser. It can even use its own host name, if that name
  * resolves to the loopback address (DNS rebinding).
@@ -75,7 +75,8 @@ export async function decideAccess(
   if (level !== undefined) return level
   const isLocal = isForLocalhost(headers)
   // The end of an SSH tunnel runs as the owner, whoever uses it. So a revoked token must not fall back to the owner's rights.
-  if (token === undefined && policy.admitsOwner && isLocal && (await isOwner())) return 'write'
+  const mayBeRevoked = token !== undefined && policy.hasGivenToken
+  if (!mayBeRevoked && policy.admitsOwner && isLocal && (await isOwner())) return 'write'
   if (!policy.hasGivenToken && !isLocal) {
     const message = `without a token, ${what} answers only to localhost, and not to '${nameOf(headers.host)}'`
     return { status: 403, message }
@@ -89,6 +90,11 @@ export async function decideAccess(
 export function accessLevelOf(given: string, { read, write }: Tokens): AccessLevel | undefined {
   if (isEqual(given, write)) return 'write'
   return isEqual(given, read) ? 'read' : undefined
+}
+
+/** Returns the token of an `Authorization` header that lacks a scheme. An empty `Bearer` and a proxy's login are no tokens. @internal */
+export function bareTokenIn(authorization: string = ''): string | undefined {
+  return /^(?!(?:Bearer|Basic)$)\S+$/i.test(authorization) ? authorization : undefined
 }
 
 /** Whether a browser sends the request for a page of another site. @internal */
