@@ -6,6 +6,7 @@ import { AuditTrail } from '../base/audit/audit-trail.ts'
 import { JOB_RULES, resolveJobOptions, type JobOptions, type Optional } from '../jobs/job-options.ts'
 import { checkTaskName } from '../base/tasks/task-names.ts'
 import type { Queue } from '../queues/client/queue.ts'
+import { warnOfIgnored } from '../base/tasks/ignored-options.ts'
 import { encodeInput } from '../base/tasks/job-input.ts'
 import { checkByRules, UNCHECKED, type Rules } from '../base/tasks/option-rules.ts'
 import { Candidates } from '../base/members/candidates.ts'
@@ -207,7 +208,7 @@ export class Schedules {
 
   /** The schedules, by name. `Cluster.status` names those that are damaged. */
   async list(options: ListSchedulesOptions = {}): Promise<readonly ScheduleInfo[]> {
-    const select = selectionOf(options)
+    const select = selectionOf(checkedListOptions(options))
     const paths = select(await listPaths(this.#zk, this.#layout.schedules), baseName)
     const found = await inParallel(
       paths,
@@ -317,12 +318,19 @@ export class Schedules {
   }
 }
 
-/** Returns a function that applies the options of `list`. Throws `UsageError`. @internal */
-export function selectionOf(
-  options: ListSchedulesOptions,
-): <Item>(items: readonly Item[], nameOf: (item: Item) => string) => Item[] {
+/** Returns the options that `list` knows. Other arguments only warn, because 0.5.0 ignored them. Throws `UsageError`. @internal */
+export function checkedListOptions(given: ListSchedulesOptions | null): ListSchedulesOptions {
+  warnOfIgnored('schedules.list', given, { prefix: true, limit: true })
+  const options = { prefix: given?.prefix ?? undefined, limit: given?.limit ?? undefined }
   checkByRules('list', options, LIST_RULES)
-  const { prefix = '', limit } = options
+  return options
+}
+
+/** Returns a function that applies the options of `list`. @internal */
+export function selectionOf({
+  prefix = '',
+  limit,
+}: ListSchedulesOptions): <Item>(items: readonly Item[], nameOf: (item: Item) => string) => Item[] {
   return (items, nameOf) =>
     items
       .map(item => ({ item, name: nameOf(item) }))

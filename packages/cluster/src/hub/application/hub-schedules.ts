@@ -1,4 +1,5 @@
 import {
+  checkedListOptions,
   checkSchedule,
   checkScheduleName,
   Schedules,
@@ -30,9 +31,10 @@ export class HubSchedules extends Schedules {
   }
 
   override async list(options: ListSchedulesOptions = {}): Promise<readonly ScheduleInfo[]> {
-    const select = selectionOf(options)
+    const checked = checkedListOptions(options)
+    const select = selectionOf(checked)
     // Select here too, because a hub of 0.5.0 ignores the options.
-    return select(await this.#requests.ask('schedules.list', [options]), ({ name }) => name)
+    return select(await this.#requests.ask('schedules.list', [checked]), ({ name }) => name)
   }
 
   override async runNow(name: string): Promise<ScheduleRun> {
