@@ -22,6 +22,7 @@ import { fileURLToPath } from 'node:url'
 export const PROGRAMS = {
   actionlint: { conda: ['actionlint'], isForTests: true },
   bullmq: { npm: ['bullmq@6.7.12', 'ioredis@6.2.0'], isForTests: true },
+  bun: { npm: ['bun@1.5.0'], isForTests: true },
   compose: { conda: ['docker-compose'], isForTests: true },
   consul: { conda: ['consul'], isForTests: true },
   deno: { conda: ['deno'], isForTests: true },
@@ -40,6 +41,15 @@ export const PROGRAMS = {
   'npm-10': { npm: ['npm@10.9.11'], isForTests: true },
   'npm-11': { npm: ['npm@11.21.3'], isForTests: true },
   'npm-12': { npm: ['npm@12.2.3'], isForTests: true },
+  opentelemetry: {
+    npm: [
+      '@opentelemetry/api@1.9.1',
+      '@opentelemetry/instrumentation@0.223.3',
+      '@opentelemetry/instrumentation-pg@0.76.0',
+      'pg@8.23.1',
+    ],
+    isForTests: true,
+  },
   opentofu: { conda: ['opentofu'], isForTests: true },
   patroni: { debian: ['patroni', 'python3-consul', '^postgresql-(client-)?[0-9]+$'], isForTests: true },
   postgres: { debian: ['^postgresql-[0-9]+$'], isForTests: true },

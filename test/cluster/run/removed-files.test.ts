@@ -3,7 +3,8 @@
 import { mkdirSync, rmSync, symlinkSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { joinCluster } from 'conclave'
+import { eventually } from '@conclave/testing'
+import { joinCluster, type ClusterNode } from 'conclave'
 import { describe, expect, test } from 'vitest'
 import { TaskCluster } from '../support/task-cluster.ts'
 
@@ -34,6 +35,13 @@ async function reportWithout(scene: TaskCluster, path: string) {
   rmSync(scene.path(path), { recursive: true })
   await scene.run('exit', [0])
   return (await scene.run('report', [0]))[0]
+}
+
+/** Returns why the node takes no tasks after the removal of its release. */
+async function problemWithoutRelease(scene: TaskCluster, node: ClusterNode) {
+  rmSync(scene.path('release'), { recursive: true })
+  await scene.run('exit', [0])
+  return eventually(() => node.healthProblem)
 }
 
 const PACKAGES = {
@@ -120,24 +128,23 @@ describe.concurrent('a new thread', () => {
         require('./addon.node')`,
       'node_modules/native/addon.node': '',
     })
-    await using _node = await join(scene, 'tasks.mjs')
-    expect(await reportWithout(scene, 'release')).toMatchObject({
-      error: {
-        message: expect.stringContaining('addon.node is gone, and a node cannot keep a native addon'),
-      },
-    })
+    await using node = await join(scene, 'tasks.mjs')
+    expect(await problemWithoutRelease(scene, node)).toContain(
+      'addon.node is gone, and a node cannot keep a native addon',
+    )
   })
 
-  test.for([
-    [0, { value: 'kept' }],
-    [1, { error: { message: expect.stringContaining('index.mjs is gone, and it was beyond the 64 MiB') } }],
-  ] as const)('with code that exceeds the limit by $0 bytes', async ([excess, outcome]) => {
+  test.for([0, 1])('with code that exceeds the limit by %i bytes', async excess => {
     await using scene = await TaskCluster.start()
     const tasks = `import './node_modules/large/index.mjs'; export const report = () => 'kept'; ${EXIT}`
     const large = ' '.repeat(MAX_RECORD_BYTES - tasks.length + excess)
     deploy(scene, { 'tasks.mjs': tasks, 'node_modules/large/index.mjs': large })
-    await using _node = await join(scene, 'tasks.mjs')
-    expect(await reportWithout(scene, 'release')).toMatchObject(outcome)
+    await using node = await join(scene, 'tasks.mjs')
+    if (excess === 0) expect(await reportWithout(scene, 'release')).toMatchObject({ value: 'kept' })
+    else
+      expect(await problemWithoutRelease(scene, node)).toContain(
+        'index.mjs is gone, and it was beyond the 64 MiB',
+      )
   })
 
   test.for([

@@ -159,16 +159,6 @@ describe.concurrent('task modules', () => {
     expect(line!['reason']).toMatch(/single\.mjs cannot be loaded: EEXIST/)
   })
 
-  test('a module that no thread can load any more - fails the tasks with that cause', async () => {
-    await using scene = await TaskCluster.start()
-    const code = `(await import('node:fs')).mkdirSync(new URL('lock', import.meta.url)); export const exit = () => process.exit(1)`
-    await scene.join({ tasks: scene.write('single.mjs', code) })
-    expect(await scene.run('exit', [0, 0])).toMatchObject([
-      { error: { name: 'TaskCrashedError' } },
-      { error: { name: 'TaskModuleError', message: expect.stringContaining('EEXIST') } },
-    ])
-  })
-
   const ESM = (version: number, from: string) => `import { helper } from '${from}'
     export const version = () => [${version}, helper]; export const exit = () => process.exit(1)`
   test.for([

@@ -17,8 +17,8 @@ export type AgentMessage =
   | { readonly type: 'released'; readonly sessionId: string }
   /** A node starts. The copy is not up before the node has reported its role. */
   | { readonly type: 'joining'; readonly cluster: string }
-  /** The verdict of the node's own checks. */
-  | { readonly type: 'health'; readonly problem: string | undefined }
+  /** The verdict of the node's own checks. With `needsRestart`, the node cannot load its code, and asks to be replaced. */
+  | { readonly type: 'health'; readonly problem: string | undefined; readonly needsRestart?: boolean }
   /** The copy is listed as an instance of a service. */
   | { readonly type: 'registered' }
   /** The sender has gained or lost the lead in the user's election at this path. */

@@ -338,6 +338,7 @@ export class Copy {
       case 'health':
         if (!speaksForCopy || this.#ending.signal.aborted) return
         this.problem = message.problem && `a check fails: ${message.problem}`
+        if (message.needsRestart === true) return this.stop()
         return this.#context.onChange(this)
       case 'unusable':
         this.problem = message.message

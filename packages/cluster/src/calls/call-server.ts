@@ -111,10 +111,17 @@ export class CallServer {
       return this.#announce(callId, call)
     }
     this.#forget(callId)
-    if (ending === 'returned') return call.link.send({ type: 'answer', callId, end: 'leaving' })
+    if (ending === 'returned')
+      return call.link.send(this.#healthRefusal(callId) ?? { type: 'answer', callId, end: 'leaving' })
     const end = ending === 'succeeded' ? ending : 'failed'
     if (call.isResumable) this.#answers.keep(callId, { end, json, linkId: call.link.id })
     call.link.send({ type: 'answer', callId, end }, [json])
+  }
+
+  /** After `full`, callers try another node for this call only. After `leaving`, they would never come back. */
+  #healthRefusal(callId: string): CallAnswer | undefined {
+    const healthProblem = this.#options.healthProblem?.()
+    return healthProblem === undefined ? undefined : { type: 'answer', callId, end: 'full', healthProblem }
   }
 
   #announce(callId: string, { link, waiting }: OpenCall): void {
@@ -155,9 +162,8 @@ export class CallServer {
   #start(message: CallerMessage & { readonly type: 'call' }, input: string, link: CallerLink): void {
     const { slots, leaderToken } = this.#options
     const [{ callId }, { send }] = [message, link]
-    const healthProblem = this.#options.healthProblem?.()
-    // After `full`, callers try another node for this call only. After `leaving`, they would never come back.
-    if (healthProblem !== undefined) return send({ type: 'answer', callId, end: 'full', healthProblem })
+    const refusal = this.#healthRefusal(callId)
+    if (refusal !== undefined) return send(refusal)
     if (this.#calls.size >= Math.max(slots, MAX_CALLS) || this.#inputBytes > MAX_INPUT_BYTES)
       return send({ type: 'answer', callId, end: 'full' })
     const { pool, task } = message

@@ -88,6 +88,10 @@ export class MemberNode<Tasks, Kind extends Membership<Tasks>> implements Cluste
     this.#logger = withFields(options.logger, { nodeId: options.nodeId })
     this.#lifecycle = new Lifecycle(`node ${options.nodeId}`)
     this.#health = new NodeHealth(options.platform, this.#logger, options.health)
+    this.#health.on('turned', () => {
+      if (this.#health.needsRestart && options.logger === silentLogger)
+        warnAloud(silentLogger, `node ${this.id} takes no tasks: ${this.healthProblem}`)
+    })
     this.membership = membershipOf({
       options,
       logger: this.#logger,
@@ -190,7 +194,8 @@ export class MemberNode<Tasks, Kind extends Membership<Tasks>> implements Cluste
       this.membership.isConnected &&
       this.healthProblem === undefined &&
       (application?.isReady() ?? true)
-    const probes = { isLive: application?.isLive, isReady }
+    const isLive = (): boolean => !this.#health.needsRestart && (application?.isLive?.() ?? true)
+    const probes = { isLive, isReady }
     this.#probes = this.watchdog?.serveProbes(healthEndpoint, probes) ?? serveProbes(healthEndpoint, probes)
     this.#logger.log('info', 'the node serves probes', { ...(await this.#probes).endpoint })
   }
@@ -376,7 +381,9 @@ export class MemberNode<Tasks, Kind extends Membership<Tasks>> implements Cluste
     this.#events.on('role', ({ role, fencingToken }) =>
       tellAgent({ type: 'role', nodeId: this.id, role, fencingToken: fencingToken?.toString() }),
     )
-    this.#health.on('problem', () => tellAgent({ type: 'health', problem: this.healthProblem }))
+    this.#health.on('problem', () =>
+      tellAgent({ type: 'health', problem: this.healthProblem, needsRestart: this.#health.needsRestart }),
+    )
     const channel = agentChannel()
     if (channel === undefined) return
     channel.session(zk.session)

@@ -151,6 +151,8 @@ export type RunEffect =
   | { readonly type: 'startThread'; readonly thread: number; readonly isShared: boolean }
   /** The attempts are alike: see `areAlike`. */
   | { readonly type: 'give'; readonly thread: number; readonly attempts: readonly Attempt[] }
+  /** The runner is unusable while it has no thread and new threads keep failing. It returns all attempts meanwhile. */
+  | { readonly type: 'usability'; readonly isUsable: boolean }
   /** Answer with `threadSeen`. With `withdraw`, the thread must first be kept from beginning further attempts. */
   | { readonly type: 'look'; readonly thread: number; readonly withdraw: boolean }
   | { readonly type: 'abort'; readonly thread: number; readonly id: number; readonly reason: AbortReason }

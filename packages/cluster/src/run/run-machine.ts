@@ -42,6 +42,7 @@ export class RunMachine implements Machine<RunEvent, RunEffect> {
   #limits: RunLimits
   #isPaused = false
   #hasSession = true
+  #isUsable = true
   readonly #queues: Record<Lane, AttemptQueue> = {
     call: new AttemptQueue(),
     assigned: new AttemptQueue(),
@@ -85,6 +86,7 @@ export class RunMachine implements Machine<RunEvent, RunEffect> {
     else this.#handle(event)
     for (const thread of this.#threads.all.values())
       if (thread.isRetired && thread.runs.size === 0) this.#end(thread, 'unused')
+    if (this.#state === 'running') this.#reportUsability()
     if (this.#state === 'running' && !this.#isPaused) this.#feed()
     else this.#windDown()
     return this.#effects
@@ -333,8 +335,6 @@ export class RunMachine implements Machine<RunEvent, RunEffect> {
     else this.#requeue(innocents)
     if (crash === undefined || thread.hasRun || thread.state === 'ending') return
     this.#threads.failed(this.#nowMs)
-    if (this.#threads.isHopeless)
-      for (const lane of LANES) this.#finish(this.#queues[lane].remove(), crash.failure)
   }
 
   /** Ends attempts that no thread will report. */
@@ -348,12 +348,20 @@ export class RunMachine implements Machine<RunEvent, RunEffect> {
     this.#effects.push({ type: 'give', thread: thread.id, attempts })
   }
 
+  /** The node must stop taking tasks before it returns any, or the leader would assign them to it again. */
+  #reportUsability(): void {
+    const isUsable = !this.#threads.isHopeless
+    if (isUsable !== this.#isUsable) this.#effects.push({ type: 'usability', isUsable })
+    this.#isUsable = isUsable
+  }
+
   /** Fills the free slots, and starts the threads that are missing. */
   #feed(): void {
     const { slots, threads } = this.#limits
     let unserved = 0
     for (const lane of LANES) {
       const queue = this.#queues[lane]
+      if (!this.#isUsable) this.#finish(queue.remove(), RETURNED)
       if (queue.length === 0 || !this.#mayBegin(lane)) continue
       const free = slots[lane] - this.#busySlots(lane)
       if (threads !== undefined) this.#feedShared(lane, free)

@@ -58,6 +58,8 @@ export interface TaskRunnerOptions {
   readonly workerId: string
   readonly jobs: JobResponder
   readonly permit?: WorkerPermit | undefined
+  /** Hears why no thread of a runner can start, and `undefined` when one has started again. */
+  readonly health?: { setLoadFailure(workerId: string, reason: string | undefined): void } | undefined
   /** For large inputs and results. */
   readonly values: Pick<NodeValues, 'folder' | 'share' | 'obtain'> | RemoteValues
 }
@@ -210,6 +212,12 @@ export class TaskRunner {
         return this.#options.logger.log('warn', 'a handler did not end when its signal was aborted', {
           task: effect.task,
         })
+      case 'usability': {
+        const reason = effect.isUsable
+          ? undefined
+          : (this.#loadError ?? 'its threads exit before their first task')
+        return this.#options.health?.setLoadFailure(this.#options.workerId, reason)
+      }
       case 'begun':
         return this.#handler.onBegun(effect.starts)
       case 'ended':

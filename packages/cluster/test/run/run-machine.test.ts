@@ -127,14 +127,17 @@ describe('run machine, with a thread for each slot', () => {
     expect(driver.threads.map(({ id }) => id)).toEqual([2])
   })
 
-  it('modules that no thread can load - fail the attempts with that cause, after a few tries', () => {
+  it('modules that no thread can load - return the attempts after a few tries, until a thread loads', () => {
     const driver = new RunDriver(1)
     driver.canLoad = false
     driver.crash(driver.threads[0]!, { failure: CRASH, culprit: undefined })
     const [attempt] = driver.add(1)
     driver.pass(60_000)
-    expect(driver.endOf(attempt!)).toBe('TaskModuleError')
+    expect(driver.endOf(attempt!)).toBe('returned')
     expect(effectsOf(driver, 'startThread').length).toBeLessThan(15)
+    driver.canLoad = true
+    driver.pass(60_000)
+    expect(effectsOf(driver, 'usability')).toMatchObject([{ isUsable: false }, { isUsable: true }])
   })
 
   it('modules that one thread cannot load - fail no attempt', () => {

@@ -22,11 +22,14 @@ interface HealthEvents {
   problem: undefined
 }
 
-/** The verdict of a node's own health checks. A node without checks is always healthy. */
+/** The verdict of a node's own health checks, and of its ability to load the task modules. */
 export class NodeHealth {
   readonly #monitor: HealthMonitor | undefined
   readonly #logger: Logger
   readonly #events = new TypedEmitter<HealthEvents>()
+  /** Why no thread can start, by the id of the worker or pool. */
+  readonly #loadFailures = new Map<string, string>()
+  #checkProblem: string | undefined
   #problem: string | undefined
 
   constructor(platform: HealthCheckPlatform, logger: Logger, options: HealthOptions | undefined) {
@@ -35,9 +38,23 @@ export class NodeHealth {
     this.#monitor?.on('checked', health => this.#onChecked(health))
   }
 
-  /** The reason of the last failed check, for as long as the node counts as failing. */
+  /** The load failure or the reason of the last failed check, for as long as the node counts as failing. */
   get problem(): string | undefined {
     return this.#problem
+  }
+
+  get needsRestart(): boolean {
+    return this.#loadFailures.size > 0
+  }
+
+  setLoadFailure(workerId: string, reason: string | undefined): void {
+    if (reason === undefined) this.#loadFailures.delete(workerId)
+    else
+      this.#loadFailures.set(
+        workerId,
+        `restart this node, because it cannot load the code that it started with: ${reason}`,
+      )
+    this.#update()
   }
 
   on(name: keyof HealthEvents, listener: () => void): void {
@@ -54,11 +71,19 @@ export class NodeHealth {
   }
 
   #onChecked({ isHealthy, problem }: Health): void {
-    const last = this.#problem
     // A failing node needs several successes to recover. Until then, its last problem stands.
-    this.#problem = isHealthy ? undefined : (problem?.slice(0, MAX_PROBLEM_CHARS) ?? last)
+    this.#checkProblem = isHealthy ? undefined : (problem ?? this.#checkProblem)
+    this.#update()
+  }
+
+  #update(): void {
+    const last = this.#problem
+    const [problem = this.#checkProblem] = this.#loadFailures.values()
+    const isHealthy = problem === undefined
+    this.#problem = problem?.slice(0, MAX_PROBLEM_CHARS)
     if (this.#problem === last) return
     if (isHealthy) this.#logger.log('info', 'the node passes its health checks, and takes tasks')
+    else if (this.needsRestart) this.#logger.log('error', 'the node takes no tasks', { reason: problem })
     else if (last === undefined)
       this.#logger.log('warn', 'the node takes no tasks, because a health check fails', {
         reason: this.#problem,

@@ -22,7 +22,7 @@ export interface CodeRecord {
 }
 
 export interface RecordIndex {
-  /** The URL that an `import` has resolved to, by `importKey`. */
+  /** The URL that an `import` has resolved to, by `importKey`. The imports of a URL with a query also have a key with that whole URL. */
   readonly imports: Record<string, string>
   /** What an `import` has loaded, by URL. A CommonJS module has an ES module that wraps it. */
   readonly imported: Record<string, { readonly format: 'module' | 'json'; readonly text: Span }>
@@ -33,6 +33,8 @@ export interface RecordIndex {
   /** The paths of native addons, and of the files beyond the limit. */
   readonly omitted: string[]
   readonly hasSourceMaps: boolean
+  /** The full names of the tasks that the first thread has found. */
+  readonly tasks: readonly string[]
 }
 
 /** A URL means the same for all parents. The parent of a task module is the thread's program, whose URL changes. */

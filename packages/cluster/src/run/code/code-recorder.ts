@@ -57,7 +57,10 @@ export class CodeRecorder {
     this.#preloaded = new Set(this.#loadedFiles().keys())
   }
 
-  async close(modules: readonly string[]): Promise<{ readonly code: TaskCode; readonly record: CodeRecord }> {
+  async close(
+    modules: readonly string[],
+    tasks: readonly string[],
+  ): Promise<{ readonly code: TaskCode; readonly record: CodeRecord }> {
     this.#resolutions.detach()
     this.#reads.stop()
     const { imports, requires, formats, requests } = this.#resolutions
@@ -76,11 +79,20 @@ export class CodeRecorder {
       path => files.has(path) && (used.has(path) || !this.#unrecorded!.has(path)),
     )
     const texts = new Map(paths.map(path => [path, this.#keep(path, files.get(path)!)]))
+    const variants = this.#keepVariants()
     this.#watch?.close()
 
     const omitted = paths.filter(path => Object.keys(texts.get(path)!).length === 0)
     const hasSourceMaps = process.sourceMapsEnabled
-    const index: RecordIndex = { imports, requires, imported: {}, required: {}, omitted, hasSourceMaps }
+    const index: RecordIndex = {
+      imports,
+      requires,
+      imported: {},
+      required: {},
+      omitted,
+      hasSourceMaps,
+      tasks,
+    }
     for (const [path, kept] of texts) {
       const format = (['json', 'commonjs', 'module'] as const).find(each => kept[each] !== undefined)
       if (format !== undefined && (format !== 'module' || files.get(path)!.required !== undefined))
@@ -92,7 +104,7 @@ export class CodeRecorder {
       .map(path => pathToFileURL(path).href)
     for (const url of new Set([...formats.keys(), ...plain])) {
       const path = pathOf(url)
-      const { module, commonjs, json } = texts.get(path) ?? {}
+      const { module, commonjs, json } = variants.get(url) ?? texts.get(path) ?? {}
       const isWrapped = commonjs !== undefined && (module === undefined || formats.get(url) === 'commonjs')
       const text = isWrapped
         ? this.#texts.add(wrapperOf(path, await exportsOf(url, files.get(path)!)))
@@ -117,8 +129,25 @@ export class CodeRecorder {
       add(url, { required: required!, ...(isAssumed && { commonjs: { url, scriptId: '' } }) })
     }
     for (const script of this.#watch?.scripts ?? [])
-      add(script.url, script.isModule === true ? { module: script } : { commonjs: script })
+      if (!this.#isVariant(script))
+        add(script.url, script.isModule === true ? { module: script } : { commonjs: script })
     return files
+  }
+
+  /** Whether this is a second module with the path of an imported file, such as the wrapper that an instrumentation hook generates. */
+  #isVariant({ url, isModule }: Script): boolean {
+    return isModule === true && url.includes('?') && this.#resolutions.formats.has(url.replace(/\?.*/, ''))
+  }
+
+  /** Returns the texts by URL. */
+  #keepVariants(): Map<string, FileTexts> {
+    const variants = new Map<string, FileTexts>()
+    for (const script of this.#watch?.scripts.filter(each => this.#isVariant(each)) ?? []) {
+      const text = this.#watch!.textOf(script)
+      const module = text === undefined ? undefined : this.#texts.add(text)
+      variants.set(script.url, module === undefined ? {} : { module })
+    }
+    return variants
   }
 
   #keep(path: string, file: LoadedFile): FileTexts {
@@ -150,7 +179,8 @@ async function exportsOf(url: string, { required }: LoadedFile): Promise<string[
 /** An ES module with the exports of a CommonJS module. Node.js cannot import a CommonJS module without its file. */
 function wrapperOf(path: string, names: readonly string[]): string {
   return [
-    "import { createRequire } from 'node:module'",
+    // An instrumentation hook would wrap an import of `node:module` with code that imports this module.
+    "const { createRequire } = process.getBuiltinModule('node:module')",
     `const all = createRequire(${JSON.stringify(pathToFileURL(path))})(${JSON.stringify(path)})`,
     "const get = name => { try { return name === 'module.exports' ? all : all[name] } catch {} }",
     'export default all',

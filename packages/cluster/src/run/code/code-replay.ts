@@ -14,6 +14,9 @@ import { commonJsLoader, registerHooks, type SyncHooks } from './node-loaders.ts
  */
 const ENDINGS = ['', '.js', '.json', '.ts', '.tsx', '/index.js', '/index.json', '/index.ts', '/index.tsx']
 
+/** Only the hooks can resolve this specifier, so importing it shows whether the runtime calls them. */
+const CANARY = 'conclave-replay:canary'
+
 /**
  * Module hooks that serve `import` from the record. They are text, because they may run in a thread of Node.js that has no files to
  * load. They repeat `importKey` and `textAt`.
@@ -25,8 +28,9 @@ const found = url => ({ url, format: imported[url]?.format, shortCircuit: true }
 export const initialize = data => void ({ bytes, imports, imported, endings } = data)
 export function resolve(specifier, context, next) {
   if (isRequire(context)) return next(specifier, context)
+  if (specifier === '${CANARY}') return { url: 'node:os', shortCircuit: true }
   const parent = context.parentURL?.replace(/[?#].*/, '')
-  const known = imports[specifier.startsWith('file:') ? specifier : parent + ' ' + specifier]
+  const known = imports[context.parentURL + ' ' + specifier] ?? imports[specifier.startsWith('file:') ? specifier : parent + ' ' + specifier]
   if (known !== undefined) return found(known)
   const guess = error => {
     const name = /^(\\.|file:)/.test(specifier) && URL.canParse(specifier, parent) ? new URL(specifier, parent).href : ''
@@ -83,11 +87,24 @@ export class CodeReplay {
     const data = { bytes: this.#bytes, imports, imported, endings: ENDINGS }
     if (registerHooks === undefined) {
       nodeModule.register(urlOf(HOOKS), { data })
+      await checkHooks()
       return this.#linkRequiredModules()
     }
     const hooks = (await import(urlOf(HOOKS))) as SyncHooks & { initialize(data: unknown): void }
     hooks.initialize(data)
     registerHooks(hooks)
+    await checkHooks()
+  }
+
+  /** Throws if the thread has loaded other code than the first thread. */
+  verify(code: TaskCode, tasks: readonly string[]): void {
+    const changed = this.#index.omitted.find(
+      path => code.has(path) && fs.readFileSync(path, 'utf8') !== code.get(path),
+    )
+    if (changed !== undefined) throw new Error(`${changed} has changed, and the node has no copy of it`)
+    const missing = this.#index.tasks.find(name => !tasks.includes(name))
+    if (missing !== undefined)
+      throw new Error(`its files have changed, and the node's copy lacks the task '${missing}'`)
   }
 
   /** Names the cause if a file is gone that the record lacks. A package that looks for its addon has errors of its own. */
@@ -148,6 +165,17 @@ export class CodeReplay {
       const urls = [...(canLink ? [urlOf('throw new Error()')] : []), pathToFileURL(path).href]
       await import(urlOf(urls.map(url => `import ${JSON.stringify(url)}`).join('\n'))).catch(() => {})
     }
+  }
+}
+
+/** Bun accepts module hooks and ignores them, so its threads would run the changed files under the old `codeVersion`. */
+async function checkHooks(): Promise<void> {
+  try {
+    await import(CANARY)
+  } catch (cause) {
+    throw new Error('its files have changed or are gone, and this runtime cannot load them from memory', {
+      cause,
+    })
   }
 }
 

@@ -88,7 +88,12 @@ export class ResolutionWatch {
   #note(specifier: string, parentUrl: string | undefined = '', { url, format }: ResolveFnOutput): void {
     if (!url.startsWith('file:')) return
     const parent = pathOf(parentUrl)
-    this.imports[importKey(specifier, pathToFileURL(parent).href)] = url
+    const key = importKey(specifier, pathToFileURL(parent).href)
+    if (parentUrl.startsWith('file:') && parentUrl.includes('?')) {
+      // A hook may resolve a specifier to a wrapper, and the same specifier in that wrapper to the real module.
+      this.imports[`${parentUrl} ${specifier}`] = url
+      this.imports[key] ??= url
+    } else this.imports[key] = url
     if (isShared(specifier, parent)) this.imports[importKey(specifier, '')] ??= url
     this.formats.set(url, format)
     this.requests.push([specifier, parent])

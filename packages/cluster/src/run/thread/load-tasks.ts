@@ -44,8 +44,10 @@ export class LoadedTasks {
         for (const [name, task] of functionsOf(await import(module)))
           this.#tasks.push({ ...task, name: `${taskModuleName(new URL(module))}#${name}` })
       }
-      const recorded = await recorder?.close(modules)
-      return { type: 'loaded', tasks: namesOf(this.#tasks), code: undefined, ...recorded }
+      const tasks = namesOf(this.#tasks)
+      replay?.verify(code!, tasks)
+      const recorded = await recorder?.close(modules, tasks)
+      return { type: 'loaded', tasks, code: undefined, ...recorded }
     } catch (error) {
       return { type: 'unloadable', module, error: describeThrown(replay?.explain(error) ?? error) }
     }
