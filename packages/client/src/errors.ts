@@ -1,4 +1,4 @@
-import { ConclaveError, type Outcome } from '@conclave/core'
+import { ClosedError, ConclaveError, type Outcome } from '@conclave/core'
 
 /** Which request an error is about. */
 export interface ErrorContext {
@@ -16,6 +16,8 @@ interface ErrorKind {
   readonly what: string
   readonly retryable?: boolean
 }
+
+const closedClusterErrors = new WeakSet<object>()
 
 /** The base of every error of a ZooKeeper request. */
 export class ZooKeeperError extends ConclaveError {
@@ -35,6 +37,16 @@ export class ZooKeeperError extends ConclaveError {
     })
     this.operation = context.operation
     this.path = context.path
+  }
+
+  // A class has only one base, so this gives `closedClusterError` its second one.
+  static {
+    Object.defineProperty(this, Symbol.hasInstance, {
+      value(this: unknown, error: object): boolean {
+        if (closedClusterErrors.has(error)) return this === ClientClosedError || this === ZooKeeperError
+        return Function.prototype[Symbol.hasInstance].call(this, error)
+      },
+    })
   }
 }
 
@@ -68,6 +80,13 @@ export class ClientClosedError extends ZooKeeperError {
   constructor(context?: ErrorContext) {
     super({ code: 'CLIENT_CLOSED', what: 'the client is closed' }, context)
   }
+}
+
+/** Returns a `ClosedError` that is also an instance of `ClientClosedError`, which programs for 0.5.0 catch. @internal */
+export function closedClusterError(outcome?: Outcome): ClosedError {
+  const error = new ClosedError('the connection to the cluster', outcome)
+  closedClusterErrors.add(error)
+  return error
 }
 
 /** The caller's signal has aborted the call. `cause` is its reason. `outcome` is `unknown` if a write was sent. */

@@ -1,5 +1,5 @@
+import { closedClusterError } from '@conclave/client'
 import {
-  ClosedError,
   codeOf,
   deferred,
   Lifecycle,
@@ -133,9 +133,7 @@ export class Caller {
           this.#runner.step({ type: 'cancelled', callId })
       this.#runner.close()
       for (const { answer, usedAttempts } of this.#calls.values())
-        answer.reject(
-          new ClosedError('the connection to the cluster', usedAttempts > 0 ? 'unknown' : 'not-applied'),
-        )
+        answer.reject(closedClusterError(usedAttempts > 0 ? 'unknown' : 'not-applied'))
       for (const link of this.#links.values()) link.close()
       await Promise.all([this.#nodes?.close(), this.#claims?.close(), this.#keeper?.close()])
     })

@@ -1,3 +1,4 @@
+import { closedClusterError } from '@conclave/client'
 import { ClosedError, MAX_TIMER_MS, orAborted } from '@conclave/core'
 import { limited, orGivenUp } from '@conclave/recipes'
 import type { Job } from '../jobs/job.ts'
@@ -75,8 +76,7 @@ export class DurableCalls {
         const { workerId = '', ...thrown }: CallError = error.error
         throw new CallFailedError(request.task, workerId, thrown)
       }
-      if (isAdded && error instanceof ClosedError)
-        throw new ClosedError('the connection to the cluster', 'unknown')
+      if (isAdded && error instanceof ClosedError) throw closedClusterError('unknown')
       if (signal.aborted) await this.#cancel(adding)
       throw error
     }

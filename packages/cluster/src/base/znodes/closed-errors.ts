@@ -1,8 +1,9 @@
-import { ClosedError, codeOf } from '@conclave/core'
+import { closedClusterError } from '@conclave/client'
+import { codeOf, type ConclaveError } from '@conclave/core'
 
 /** A closed cluster throws `ClosedError`, with or without a hub. Only its recipes show the error of the ZooKeeper client. */
 export function throwAsClosed(error: unknown): never {
-  throw codeOf(error) === 'CLIENT_CLOSED' ? new ClosedError('the connection to the cluster') : error
+  throw codeOf(error) === 'CLIENT_CLOSED' ? closedClusterError((error as ConclaveError).outcome) : error
 }
 
 /** Applies `throwAsClosed` to these methods. */

@@ -1,15 +1,8 @@
 // An application with the URL of a hub has a `HubConnection`: a ZooKeeper client for its recipes, a `Seat`, and `HubRequests`.
 // `HubCluster` offers the cluster on top of it. Its queues are the ordinary client on a `HubRoute`.
 
-import { hubOf, ZooKeeper, type HubDialer, type OpenedSession } from '@conclave/client'
-import {
-  AGENT_LINK_VARIABLE,
-  agentVariable,
-  ClosedError,
-  deferred,
-  orAborted,
-  sendToAgent,
-} from '@conclave/core'
+import { closedClusterError, hubOf, ZooKeeper, type HubDialer, type OpenedSession } from '@conclave/client'
+import { AGENT_LINK_VARIABLE, agentVariable, deferred, orAborted, sendToAgent } from '@conclave/core'
 import { limited } from '@conclave/recipes'
 import type { ResolvedConnection } from '../../connect/options.ts'
 import { ownHostProcess } from '../../base/death/local-witness.ts'
@@ -59,7 +52,7 @@ export class HubConnection {
   }
 
   async close(): Promise<void> {
-    this.requests.close(new ClosedError('the connection to the cluster'))
+    this.requests.close(closedClusterError())
     await Promise.all([this.seat.close(), this.zk.close()])
   }
 

@@ -1,4 +1,5 @@
-import { ClosedError, sleep, TimeoutError, UsageError } from '@conclave/core'
+import { closedClusterError } from '@conclave/client'
+import { sleep, TimeoutError, UsageError } from '@conclave/core'
 import type { TaskKind } from '../../base/tasks/step-request.ts'
 import type { CopyOutcome, ServerCopies } from '../../storage/values/server-copies.ts'
 import { ValueClient } from '../../storage/values/value-client.ts'
@@ -116,8 +117,7 @@ export class LargeInputs {
   }
 
   #fail(entry: Entry, error: unknown): void {
-    if (!entry.isOver)
-      entry.reject(this.#signal.aborted ? new ClosedError('the connection to the cluster') : error)
+    if (!entry.isOver) entry.reject(this.#signal.aborted ? closedClusterError() : error)
     entry.isOver = true
   }
 

@@ -1,13 +1,5 @@
-import {
-  Backoff,
-  ClosedError,
-  deferred,
-  onNextTurn,
-  sleep,
-  UsageError,
-  type Deferred,
-  type Timer,
-} from '@conclave/core'
+import { closedClusterError } from '@conclave/client'
+import { Backoff, deferred, onNextTurn, sleep, UsageError, type Deferred, type Timer } from '@conclave/core'
 import type { NodeRelease } from '../../base/members/releases.ts'
 import { AddUnknownError } from '../model/errors.ts'
 import type { Frame, QueueLeaderMessage, ItemStatus, ProducerMessage } from '../model/messages.ts'
@@ -127,9 +119,7 @@ export class Producer {
     this.#closing.abort()
     this.#checking?.cancel()
     this.#outbox.clear(({ isSent }) =>
-      failure !== undefined && !isSent
-        ? failure
-        : new ClosedError('the connection to the cluster', isSent ? 'unknown' : 'not-applied'),
+      failure !== undefined && !isSent ? failure : closedClusterError(isSent ? 'unknown' : 'not-applied'),
     )
     this.onUnlinked()
   }

@@ -2,8 +2,8 @@
 // `TaskPreparer`, `AddOrder` and the `Outbox`. The `Producer` sends it in a frame over the
 // `LeaderConnection`, or else to the inbox. The `OutcomeWatch` waits for results.
 
+import { closedClusterError } from '@conclave/client'
 import {
-  ClosedError,
   deferred,
   Lifecycle,
   orAborted,
@@ -250,12 +250,12 @@ export class QueueConnection {
       const idle = this.#order.idle().then(() => this.#producer.idle())
       if (failure === undefined)
         await within(this.clock, 'the last adds', { timeoutMs: CLOSE_MS }, () => idle).catch(() => {})
-      const error = failure ?? new ClosedError('the connection to the cluster')
+      const error = failure ?? closedClusterError()
       this.#closing.abort(error)
       this.#producer.close(failure)
       this.#stalls.close()
       this.#outcomes.failAll(() => error)
-      const unsure = failure ?? new ClosedError('the connection to the cluster', 'unknown')
+      const unsure = failure ?? closedClusterError('unknown')
       for (const open of this.#requests.values()) open.answer.reject(mayHaveActed(open) ? unsure : error)
       this.#dropPushed()
       await Promise.all([this.#leader?.close(), this.spareLeader?.close()])

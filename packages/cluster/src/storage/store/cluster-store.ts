@@ -4,8 +4,8 @@
 
 import { setMaxListeners } from 'node:events'
 import { dirname } from 'node:path'
-import { MultiError, type TransactionOp, type Watcher } from '@conclave/client'
-import { ClosedError, codeOf, orAborted, type Clock, type Platform } from '@conclave/core'
+import { closedClusterError, MultiError, type TransactionOp, type Watcher } from '@conclave/client'
+import { codeOf, orAborted, type Clock, type Platform } from '@conclave/core'
 import { limited } from '@conclave/recipes'
 import { DeposedError } from '../../base/znodes/deposed-error.ts'
 import { birthOf } from '../../base/znodes/identity.ts'
@@ -230,7 +230,7 @@ export class ClusterStore {
   }
 
   close(): void {
-    this.#closing.abort(new ClosedError('the connection to the cluster'))
+    this.#closing.abort(closedClusterError())
     for (const store of this.#places.values()) store.close()
     this.#places.clear()
   }
