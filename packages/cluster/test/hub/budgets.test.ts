@@ -14,16 +14,14 @@ const { signal } = new AbortController()
 const isAdmitted = (turn: Promise<unknown> | undefined) =>
   Promise.race([turn!.then(() => true), nodeDisk.list('.').then(() => false)])
 
-test('request budget - refuses medium requests at once, and never small ones', async () => {
+test('request budget - medium requests wait, and small ones never do', async () => {
   const budget = new RequestBudget(512 * KIB)
   const [first] = await Promise.all([budget.admit(256 * KIB, signal), budget.admit(256 * KIB, signal)])
   expect(budget.admit(4 * KIB, signal)).toBeUndefined()
-  await expect(budget.admit(4 * KIB + 1, signal)).rejects.toMatchObject({
-    code: 'OVERLOADED',
-    outcome: 'not-applied',
-  })
+  const third = budget.admit(4 * KIB + 1, signal)
+  expect(await isAdmitted(third)).toBe(false)
   first![Symbol.dispose]()
-  await budget.admit(256 * KIB, signal)
+  await third
 })
 
 test('request budget - large requests wait in order, and hold up no medium one', async () => {
@@ -43,12 +41,13 @@ test('request budget - large requests wait in order, and hold up no medium one',
   await giant
 })
 
-test('request budget - at most 200 large requests wait', async () => {
+test('request budget - at most 200 requests wait, and hold up no request that fits', async () => {
   const budget = new RequestBudget(MIB)
   await budget.admit(MIB, signal)
   const waiting = Array.from({ length: 200 }, () => budget.admit(MIB, new AbortController().signal))
   expect(await isAdmitted(waiting.at(-1))).toBe(false)
   await expect(budget.admit(MIB, signal)).rejects.toMatchObject({ code: 'OVERLOADED' })
+  await budget.admit(256 * KIB, signal)
 })
 
 test('request budget - a large result counts until its request ends', async () => {

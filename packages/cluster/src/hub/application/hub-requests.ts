@@ -1,4 +1,10 @@
-import { DEFAULT_OUTAGE_MS, hubOf, type HubDialer, type ZooKeeper } from '@conclave/client'
+import {
+  closedClusterError,
+  DEFAULT_OUTAGE_MS,
+  hubOf,
+  type HubDialer,
+  type ZooKeeper,
+} from '@conclave/client'
 import {
   Backoff,
   ClosedError,
@@ -11,10 +17,12 @@ import {
   type Platform,
   type Timer,
 } from '@conclave/core'
+import { isBudgetRefusal } from '../protocol/budget-refusal.ts'
 import { Exchange, ExchangeCut } from '../protocol/exchange.ts'
 import type { Envelope, ProcedureName, Procedures } from '../protocol/procedures.ts'
 import { onlyReads } from '../protocol/scopes.ts'
 import { unpackError, type PackedError } from '../protocol/sent-errors.ts'
+import { ResendQueue } from './resend-queue.ts'
 import { isRefusal } from './seat.ts'
 
 const RETRY_BACKOFF = { baseMs: 20, maxMs: 1_000 }
@@ -39,13 +47,14 @@ export const ONCE: HubRequestOptions = { mayRepeat: () => false }
 /** Like `ONCE`, but the next tunnel fetches the answer. */
 export const RESUMED: HubRequestOptions = { ...ONCE, isResumable: true }
 
-/** Sends requests to a hub, and repeats them during an outage. */
+/** Sends requests to a hub, and repeats them during an outage and while the hub has no memory for them. */
 export class HubRequests {
   readonly outageMs: number
   readonly #dialer: HubDialer
   readonly #cluster: string
   readonly #platform: Pick<Platform, 'clock' | 'random'>
   readonly #open = new Set<AbortController>()
+  readonly #resends: ResendQueue
   #closedWith: Error | undefined
 
   constructor(zk: ZooKeeper, cluster: string, outageMs: number = DEFAULT_OUTAGE_MS) {
@@ -53,6 +62,7 @@ export class HubRequests {
     this.#dialer = hubOf(zk)!
     this.#cluster = cluster
     this.#platform = zk.platform
+    this.#resends = new ResendQueue(zk.platform.clock)
   }
 
   async ask<Name extends ProcedureName>(
@@ -89,26 +99,36 @@ export class HubRequests {
       options.signal === undefined ? ending.signal : AbortSignal.any([ending.signal, options.signal])
     let exchange: Exchange | undefined
     let [outcome, reason]: [Outcome, string] = ['not-applied', 'it does not answer']
+    let overload: Error | undefined
     const onLate = (): void => {
       if (exchange?.hasConnected === true && !exchange.signal.aborted) deadline = undefined
       else if (options.isPatient !== true)
-        ending.abort(unreachable(`the hub was away for ${this.outageMs} ms: ${reason}`, outcome))
+        ending.abort(overload ?? unreachable(`the hub was away for ${this.outageMs} ms: ${reason}`, outcome))
     }
     const checkRepeat = (): void => {
       if (options.mayRepeat?.() === false)
         throw unreachable(`the connection to the hub broke during '${name}': ${reason}`, outcome)
     }
+    const pause = (): Promise<void> =>
+      overload === undefined ? sleep(clock, backoff.nextDelayMs(), signal) : this.#resends.wait(signal)
     let deadline: Timer | undefined = clock.setTimer(this.outageMs, onLate)
     signal.addEventListener('abort', () => exchange?.abort(signal.reason), { once: true })
     this.#open.add(ending)
     try {
-      for (; ; await sleep(clock, backoff.nextDelayMs(), signal)) {
+      for (; ; await pause()) {
         signal.throwIfAborted()
         exchange = new Exchange(this.#dialer.open(isResuming ? 'resume' : name))
         try {
           const sent = isResuming ? { ...envelope, args: [id] } : envelope
           return (yield* attempt(exchange, sent, options)) as Result<Name>
         } catch (error) {
+          overload = isBudgetRefusal(error) ? error : undefined
+          if (overload !== undefined) {
+            exchange.abort(OVER)
+            exchange = undefined
+            deadline ??= clock.setTimer(this.outageMs, onLate)
+            continue
+          }
           if (isResuming && isUnknownToHub(error)) {
             exchange.abort(OVER)
             isResuming = false
@@ -128,9 +148,7 @@ export class HubRequests {
       }
     } catch (error) {
       const isUnderWay = !onlyReads(name) && (exchange?.hasConnected === true || outcome === 'unknown')
-      throw isUnderWay && error instanceof ClosedError
-        ? new ClosedError('the connection to the cluster', 'unknown')
-        : error
+      throw isUnderWay && error instanceof ClosedError ? closedClusterError('unknown') : error
     } finally {
       deadline?.cancel()
       this.#open.delete(ending)

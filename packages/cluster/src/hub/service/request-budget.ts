@@ -1,5 +1,5 @@
 import { Limiter } from '../../storage/store/limiter.ts'
-import { OverloadedError } from '../../base/tasks/overloaded-error.ts'
+import { budgetRefusal } from '../protocol/budget-refusal.ts'
 
 /** Requests up to this size need no budget, because the limit on a tunnel's streams bounds them. */
 const SMALL_BYTES = 4 * 1024
@@ -8,7 +8,7 @@ const SMALL_BYTES = 4 * 1024
  * asking.
  */
 const WINDOW_BYTES = 256 * 1024
-/** Each holds one window. */
+/** Each waiting request holds at most one window. Further requests are refused, and their applications send them again. */
 const MAX_WAITING = 200
 
 /**
@@ -16,15 +16,14 @@ const MAX_WAITING = 200
  * wait in their applications, and have a budget of their own, so that they hold up no others.
  */
 export class RequestBudget {
-  readonly #maxBytes: number
+  readonly #medium: Limiter
   readonly #large: Limiter
   readonly #results: Limiter
-  #mediumBytes = 0
   #waiting = 0
 
   /** Medium requests, large requests and large results each get `maxBytes`. */
   constructor(maxBytes: number) {
-    this.#maxBytes = maxBytes
+    this.#medium = new Limiter(maxBytes)
     this.#large = new Limiter(maxBytes)
     this.#results = new Limiter(maxBytes)
   }
@@ -37,17 +36,13 @@ export class RequestBudget {
     else signal.addEventListener('abort', end, { once: true })
   }
 
-  /** Returns `undefined` for a request that does not count. Rejects with `OverloadedError`. Dispose of the result once. */
+  /** Returns `undefined` for a request that does not count. Rejects with `budgetRefusal`. Dispose of the result once. */
   admit(bytes: number, signal: AbortSignal): Promise<Disposable> | undefined {
     if (bytes <= SMALL_BYTES) return undefined
-    const isLarge = bytes > WINDOW_BYTES
-    if (isLarge ? this.#waiting >= MAX_WAITING : this.#mediumBytes + bytes > this.#maxBytes)
-      return Promise.reject(new OverloadedError('for its memory, the hub has'))
-    if (isLarge) {
-      this.#waiting++
-      return this.#large.enter(bytes, signal).finally(() => this.#waiting--)
-    }
-    this.#mediumBytes += bytes
-    return Promise.resolve({ [Symbol.dispose]: () => void (this.#mediumBytes -= bytes) })
+    const limiter = bytes > WINDOW_BYTES ? this.#large : this.#medium
+    if (limiter.hasRoom(bytes)) return limiter.enter(bytes, signal)
+    if (this.#waiting >= MAX_WAITING) return Promise.reject(budgetRefusal())
+    this.#waiting++
+    return limiter.enter(bytes, signal).finally(() => this.#waiting--)
   }
 }

@@ -28,8 +28,13 @@ export class Limiter {
     return { [Symbol.dispose]: () => this.#release(weight) }
   }
 
+  /** Whether a request of this weight would start at once. */
+  hasRoom(weight: number): boolean {
+    return this.#waiting.size === 0 && this.#fits(weight)
+  }
+
   #take(weight: number): boolean {
-    if (this.#waiting.size > 0 || !this.#fits(weight)) return false
+    if (!this.hasRoom(weight)) return false
     this.#weight += weight
     return true
   }
