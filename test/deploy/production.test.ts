@@ -166,6 +166,10 @@ async function changeVersion(week: Week, web: Application, version: string): Pro
   await web.ask('add', 'order', flow)
   await web.ask('add', 'hold', task, { attempts: 1 })
   await printed(web, `began ${task}`)
+  if (version === OLD) {
+    const check = onLaptop(week, section('conclave downgrade'))
+    expect((await check.ended).code, check.stderr).toBe(0)
+  }
   for (const machine of week.machines) {
     await machine.follow(section('systemctl restart').replace(NEW, version))
     expect(await machine.follow('conclave --version')).toBe(`${version}\n`)
