@@ -114,6 +114,7 @@ const INVALID: Readonly<Record<string, string>> = {
   '--key-concurrency': '0',
   '--key-rate': '10',
   '--kill-after': 'soon',
+  '--stop-children-after': 'soon',
   '--lease': '0',
   '--limit': '0',
   '--offset': 'x',
