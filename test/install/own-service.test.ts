@@ -48,7 +48,10 @@ async function startShop(project: Project, connect: string | undefined) {
     return [join(project.folder, 'node_modules/.bin/conclave'), ...line.split(' '), ...more]
   }
   const up = project.start(words('up -n 3 -- node --import tsx app.ts'))
-  const numbers = (pattern: RegExp) => [...up.stdout.matchAll(pattern)].map(match => Number(match[1]))
+  // `stdout` keeps only the end of a long output.
+  let journal = ''
+  up.line(line => void (journal += `${line}\n`)).catch(() => {})
+  const numbers = (pattern: RegExp) => [...journal.matchAll(pattern)].map(match => Number(match[1]))
   const leaders = () => numbers(/^(\d+) leads/gm)
   await eventually(() => expect(leaders(), up.stderr).toHaveLength(1), PATIENT)
   const cluster = await connectCluster({
@@ -87,7 +90,7 @@ test(
   'own service - through a hub, it survives restarts, a kill, a freeze and a restart of the hub',
   { timeout: 600_000 },
   async () => {
-    await using hub = await startHubProcess()
+    await using hub = await startHubProcess([], root)
     await using project = new Project()
     await using shop = await startShop(project, hub.connectString)
     const { service, leaders, numbers } = shop
@@ -106,9 +109,7 @@ test(
     expect(numbers(/^exit code (\d+)/gm)).toEqual(Array(9).fill(0))
     const terms = numbers(/ in term (\d+)$/gm)
     expect(terms).toEqual(terms.toSorted((a, b) => a - b))
-    await eventually(() =>
-      expect(shop.up.stdout.match(/searched for tea/g)).toHaveLength(restarts.calls.length),
-    )
+    await eventually(() => expect(numbers(/searched for tea/g)).toHaveLength(restarts.calls.length))
 
     await using kill = shop.load()
     await untilMoreCalls(kill)
