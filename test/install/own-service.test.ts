@@ -1,8 +1,7 @@
 // Follows docs/guides/own-service.md with the tarball, under steady requests.
 
-import { cpSync } from 'node:fs'
+import { cpSync, existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { isStillRunning } from '@conclave/core'
 import { ApacheZooKeeper, eventually, inMemoryServer } from '@conclave/testing'
 import { connectCluster, defaultDataFolder } from 'conclave'
 import { afterAll, beforeAll, expect, test } from 'vitest'
@@ -115,7 +114,8 @@ test(
     await untilMoreCalls(kill)
     const killed = leaders().at(-1)!
     process.kill(killed, 'SIGKILL')
-    await eventually(() => !isStillRunning({ pid: killed }))
+    // The sockets stay open until the last thread has ended, and only then can the agent reap the process.
+    await eventually(() => !existsSync(`/proc/${killed}`))
     const deadAtMs = performance.now()
     await untilMoreCalls(kill)
     expect((await kill.stop()).filter(({ sentAtMs }) => sentAtMs > deadAtMs)).toEqual([])
