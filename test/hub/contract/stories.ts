@@ -2,7 +2,16 @@
 
 import { createServer } from 'node:http'
 import { aborted } from 'node:util'
-import { Config, Counter, GroupMembership, LeaderElection, Lock, TtlLocks, type Cluster } from 'conclave'
+import {
+  Config,
+  Counter,
+  GroupMembership,
+  LeaderElection,
+  Lock,
+  StoredJob,
+  TtlLocks,
+  type Cluster,
+} from 'conclave'
 import { answerOf } from './answer.ts'
 import type { Stage } from './probes.ts'
 
@@ -260,6 +269,36 @@ export const STORIES: readonly Story[] = [
       )
     },
     [null, undefined, false, true],
+  ],
+  [
+    'an aborted submission stops reading, and closes its source',
+    async ({ cluster }) => {
+      const [stop, closed] = [new AbortController(), new AbortController()]
+      let taken = 0
+      async function* inputs() {
+        try {
+          for (;;) yield ++taken === 5 ? stop.abort() : taken
+        } finally {
+          closed.abort()
+        }
+      }
+      const { name } = await cluster.submit('echo', inputs(), { signal: stop.signal }).catch(error => error)
+      await aborted(closed.signal, closed)
+      return [name, taken]
+    },
+    ['AbortError', 5],
+  ],
+  [
+    'a failed submission leaves no job, and its id is free for a StoredJob',
+    async ({ cluster }) => {
+      const options = { jobId: 'failed-upload' }
+      return answersOf(
+        () => cluster.submit('echo', [1, 2n], options).catch(error => error.name),
+        () => cluster.job(options.jobId).catch(error => error.name),
+        async () => (await cluster.submit('echo', [1], options)) instanceof StoredJob,
+      )
+    },
+    ['JobInputError', 'JobNotFoundError', true],
   ],
   [
     'a closing service answers its open request, which adds a task, and the next instance leads',

@@ -81,7 +81,7 @@ async function claim(
 }
 
 /** Yields the same values. An abort ends the wait for the next value, even if the source does not react. */
-async function* abortable<T>(
+export async function* abortable<T>(
   values: Iterable<T> | AsyncIterable<T>,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<T> {

@@ -17,7 +17,7 @@ import { intactRecordOf, removeJob } from './remove-job.ts'
 import { JobNotFoundError } from './result-reader.ts'
 
 /** How long a failed submission waits for the removal of what it wrote. */
-const TIDY_UP_MS = 1_000
+export const TIDY_UP_MS = 1_000
 
 export interface JobSpecification extends JobOptions {
   readonly task: string

@@ -25,7 +25,7 @@ import { fileChunks } from '../protocol/file-chunks.ts'
 import type { Procedures } from '../protocol/procedures.ts'
 import type { HubConnection } from './hub-connection.ts'
 import { callThroughHub } from './hub-calls.ts'
-import { HubJob } from './hub-job.ts'
+import { HubJob, untilTidiedUp } from './hub-job.ts'
 import { HubObserver } from './hub-observer.ts'
 import { ONCE, RESUMED, type HubRequests } from './hub-requests.ts'
 import { HubRoute } from './hub-route.ts'
@@ -74,13 +74,14 @@ export class HubCluster<Tasks> extends BaseCluster<Tasks> implements Cluster<Tas
   ): Promise<Job<Output>> {
     // The id lets the submission begin again after an outage.
     const { jobId = uuid(this.#source.platform.random) } = options
-    using sent = sentInputs(inputs, (input, index) => encodeInput(input, index, options.encoding))
     try {
+      using sent = sentInputs(inputs, (input, index) => encodeInput(input, index, options.encoding), signal)
       const job = await this.#requests.ask('job.submit', [task, { ...options, jobId }], { ...sent, signal })
       return new HubJob(this.#hub, job, true)
     } catch (error) {
       if (options.jobId === undefined && signal?.aborted === true)
         new HubJob(this.#hub, { jobId, taskCount: 0 }, true).remove().catch(() => {})
+      await untilTidiedUp(this.#hub, jobId)
       throw error
     }
   }

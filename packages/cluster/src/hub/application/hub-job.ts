@@ -1,8 +1,10 @@
+import { abortAfter, sleep } from '@conclave/core'
 import type { ChildJobs } from '../../jobs/child-jobs.ts'
 import type { EventsOptions } from '../../jobs/job-events.ts'
 import type { JobRecord } from '../../jobs/job-record.ts'
 import type { SubmittedJob } from '../../jobs/job-submission.ts'
-import type { Job } from '../../jobs/job.ts'
+import { TIDY_UP_MS } from '../../jobs/job-upload.ts'
+import { StoredJob, type Job } from '../../jobs/job.ts'
 import { readOutcomes, type ReadableJob } from '../../jobs/read-outcomes.ts'
 import {
   resultsOf,
@@ -18,8 +20,15 @@ import { hubEvents } from './hub-events.ts'
 import { RESUMED, type HubRequestOptions, type HubRequests } from './hub-requests.ts'
 import { sentInputs } from './job-inputs.ts'
 
+const TIDY_UP_POLL_INTERVAL_MS = 10
+
 /** A job that the hub reads and changes for this process. */
-export class HubJob<Output> implements Job<Output> {
+export class HubJob<Output> implements Job<Output>, Pick<StoredJob<Output>, keyof StoredJob<Output>> {
+  static {
+    // `instanceof StoredJob` must not depend on the route. `extends` would need a session with rights that applications lack.
+    Object.setPrototypeOf(this.prototype, StoredJob.prototype)
+  }
+
   readonly id: string
   readonly taskCount: number
   readonly #hub: HubConnection
@@ -88,11 +97,23 @@ export class HubJob<Output> implements Job<Output> {
   }
 }
 
+/** The hub removes a failed submission when it notices the failure. Waits briefly for that, so that the caller sees no partial job. */
+export async function untilTidiedUp({ requests, options }: HubConnection, jobId: string): Promise<void> {
+  const { clock } = options.platform
+  const signal = abortAfter(clock, TIDY_UP_MS)
+  try {
+    while (['uploading', 'removing'].includes((await requests.ask('job.record', [jobId], { signal })).state))
+      await sleep(clock, TIDY_UP_POLL_INTERVAL_MS, signal)
+  } catch {
+    // The job is gone, or the hub is away.
+  }
+}
+
 /** The jobs of `map` wait for the hub like their tasks. */
 export function hubChildJobs(requests: HubRequests): ChildJobs {
   return {
     async submit(child, inputs, signal) {
-      using sent = sentInputs(inputs, String)
+      using sent = sentInputs(inputs, String, signal)
       await requests.ask('map.submit', [child], { ...sent, signal, isPatient: true })
       return {}
     },

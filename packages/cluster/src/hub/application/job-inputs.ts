@@ -1,4 +1,5 @@
 import { orAborted } from '@conclave/core'
+import { abortable } from '../../jobs/job-submission.ts'
 import { chunksOf } from '../../storage/values/value-files.ts'
 import type { HubRequestOptions } from './hub-requests.ts'
 
@@ -12,14 +13,20 @@ type Inputs<Input> = Iterable<Input> | AsyncIterable<Input>
 export function sentInputs<Input>(
   inputs: Inputs<Input>,
   encode: (input: Input, index: number) => string,
+  signal?: AbortSignal,
 ): HubRequestOptions & Disposable {
   if (Array.isArray(inputs)) return { input: () => bytesOf(inputs, encode), [Symbol.dispose]: () => {} }
-  const source = bytesOf(inputs, encode)
+  // A generator acts on `return` only at its next `yield`, and would first read a whole batch.
+  const disposed = new AbortController()
+  const source = bytesOf(
+    abortable(inputs, AbortSignal.any([disposed.signal, signal ?? disposed.signal])),
+    encode,
+  )
   /** Promises, because an attempt can end while it waits for the source. */
   let read: Promise<IteratorResult<Uint8Array>>[] | undefined = []
-  async function* input(signal: AbortSignal): AsyncGenerator<Uint8Array> {
+  async function* input(attempt: AbortSignal): AsyncGenerator<Uint8Array> {
     for (let [at, bytes] = [0, 0]; ; at++) {
-      const next = await orAborted(read === undefined ? source.next() : (read[at] ??= source.next()), signal)
+      const next = await orAborted(read === undefined ? source.next() : (read[at] ??= source.next()), attempt)
       if (next.done === true) return
       bytes += next.value.length
       if (bytes > MAX_REPLAYED_BYTES) read = undefined
@@ -29,8 +36,10 @@ export function sentInputs<Input>(
   return {
     input,
     mayRepeat: () => read !== undefined,
-    // Not awaited: a busy source may never answer.
-    [Symbol.dispose]: () => void source.return().catch(() => {}),
+    [Symbol.dispose]() {
+      disposed.abort()
+      source.return().catch(() => {})
+    },
   }
 }
 
