@@ -38,6 +38,8 @@ export class ReplayMachine implements Machine<ReplayEvent, ReplayEffect> {
   #seen = 0
   /** One more than the highest order that was delivered. */
   #after = 0
+  /** Like `#after`, but it includes the events that were held back for the losers of races. */
+  #reached = 0
   /** How many ends the task has got, and the call of the last. */
   #deliveries = 0
   #last: CallState | undefined
@@ -65,6 +67,16 @@ export class ReplayMachine implements Machine<ReplayEvent, ReplayEffect> {
 
   get needsTurn(): boolean {
     return this.#needsTurn && !this.#hasEnded
+  }
+
+  /** Whether the task has got all recorded ends. */
+  get isPastJournal(): boolean {
+    return this.#due.length === 0 && this.#reached >= this.#seen
+  }
+
+  /** Changed code may skip recorded ends, so a running step counts too. Ask between turns, when every branch has made its call. */
+  get hasCaughtUp(): boolean {
+    return this.isPastJournal || (this.#due.length === 0 && this.#running.size > 0)
   }
 
   /** Estimates the size of the journal with all requests. */
@@ -326,6 +338,7 @@ export class ReplayMachine implements Machine<ReplayEvent, ReplayEffect> {
       return this.#send()
     }
     this.#due.pop()
+    this.#reached = Math.max(this.#reached, end.order + 1)
     this.#awaited.delete(name)
     this.#needsTurn = true
     if (isHeld) return void this.#waits!.held.add(state)

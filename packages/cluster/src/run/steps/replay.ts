@@ -67,6 +67,8 @@ export interface ReplayPorts {
   /** Call `turn` once, when no microtask is left. */
   requestTurn(): void
   send(requests: StepRequests): void
+  /** Called in each turn in which the task is past its recorded work. */
+  onCaughtUp?(): void
   /** Called once. The task's code may never go on after this. */
   end(ending: Ending): void
   /** Returns the name of an exported task. */
@@ -118,6 +120,11 @@ export class Replay {
     this.#ports = ports
   }
 
+  /** Whether the task has got all recorded ends. */
+  get isPastJournal(): boolean {
+    return this.#machine.isPastJournal
+  }
+
   /** Takes the journal of the assignment, and each later message of the leader. */
   onRecorded(entries: readonly JournalEntry[]): void {
     this.#step({ type: 'recorded', entries })
@@ -154,6 +161,7 @@ export class Replay {
 
   turn(): void {
     this.#isTurnRequested = false
+    if (this.#machine.hasCaughtUp) this.#ports.onCaughtUp?.()
     this.#step({ type: 'turned' })
   }
 

@@ -75,6 +75,8 @@ export class RunningAttempt {
   crash: Ending | undefined = undefined
   /** The programs that the attempt has started without waiting for them, and that still run. */
   programs: Set<{ kill(signal: NodeJS.Signals): unknown }> | undefined = undefined
+  /** Set while the task repeats recorded work. Publishing that work's progress would move a progress bar backwards. */
+  #replayed: { progress?: unknown } | undefined
   #startedAtMs = realClock.nowMs()
   #end: AttemptEnd | undefined
   #isDiagnosed = false
@@ -93,6 +95,7 @@ export class RunningAttempt {
     const news = chunk.news?.[at]?.flatMap(line => JSON.parse(line) as JournalEntry[])
     this.journal =
       news === undefined ? queued?.extras?.journal : [...(queued?.extras?.journal ?? []), ...news]
+    if (this.journal !== undefined && this.journal.length > 0) this.#replayed = {}
     this.extras = queued?.extras
     this.inlineBytes = queued?.extras?.inlineBytes
     const place = {
@@ -150,6 +153,19 @@ export class RunningAttempt {
     return this.#controller.signal
   }
 
+  reportProgress(value: unknown): void {
+    if (this.replay?.isPastJournal === true) this.#replayed = undefined
+    if (this.#replayed === undefined) this.services.output.progress(this, value)
+    else this.#replayed.progress = value
+  }
+
+  /** Publishes the latest value, which a lost worker may never have sent. */
+  endReplay(): void {
+    const progress = this.#replayed?.progress
+    this.#replayed = undefined
+    if (progress !== undefined && !this.isAborted) this.services.output.progress(this, progress)
+  }
+
   /** The answer `true` binds. Otherwise a step that undoes the task's work would earn it further attempts. */
   declareIfLast(): boolean {
     if (this.spec.queue === undefined) throw new UsageError('isLastAttempt works only in a task of a queue')
@@ -181,6 +197,7 @@ export class RunningAttempt {
   }
 
   end(ending: Ending): ThreadOutcome {
+    this.endReplay()
     const { end: given, json } = this.crash ?? ending
     const isFinal = this.#isDeclaredLast && given === 'failed' && postponementOf(ending) === undefined
     const end = isFinal ? 'unrecoverable' : given
@@ -264,7 +281,7 @@ class Context implements TaskContext {
     this.orderKey = extras?.orderKey
     this.dedupKey = extras?.dedupKey
     this.debounceKey = extras?.debounceKey
-    this.progress = value => output.progress(running, value)
+    this.progress = value => running.reportProgress(value)
     this.log = (...values) => output.log(running, format(...values))
     this.isLastAttempt = () => running.declareIfLast()
     this.step = steps.functionOf(running, 'step')

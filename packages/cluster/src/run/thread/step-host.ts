@@ -107,6 +107,7 @@ export class StepHost {
       setTimer: (delayMs, action) => realClock.setTimer(delayMs, action),
       abortReason: () => attempt.signal.reason,
       mayRun,
+      onCaughtUp: () => attempt.endReplay(),
       runStep: (name, run) => this.#ports.runStep(attempt, name, run),
       requestTurn: () => {
         this.#turning.push(replay)
