@@ -23,6 +23,7 @@ export const WITH_PROGRAMS = [
   'docs/guides/history.md',
   'docs/guides/installing.md',
   'docs/guides/page-of-jobs.md',
+  'docs/guides/typed-queues.md',
   'docs/guides/workers.md',
   'docs/reference/rules/sessions-and-watches.md',
 ]

@@ -19,6 +19,14 @@ export type { RestoreInfo, RestoreOptions } from './operations/backup/restore.ts
 export * from './calls/call-errors.ts'
 export * from './base/tasks/overloaded-error.ts'
 export type { CallOptions } from './calls/call-options.ts'
+export {
+  defineQueue,
+  type DefinedContext,
+  type DefinedQueue,
+  type DefinedTask,
+  type QueueDefinition,
+  type QueueMessages,
+} from './queues/client/queue-definition.ts'
 export type { ClusterConnection } from './connect/cluster-connection.ts'
 export type { Cluster, SubmitOptions } from './connect/cluster.ts'
 export { connectCluster, type ConnectClusterOptions } from './node/connect-cluster.ts'

@@ -79,7 +79,7 @@ test('result that JSON would change - fails the attempt with its field', async (
   expect(await cluster.call('summary', 1, rich)).toStrictEqual({ seen: new Map([['a', 1]]), mean: NaN })
 })
 
-test('types of results - say in which form a value arrives', () => {
+test('types - say in which form a value arrives, and list the names for a misspelt task', () => {
   const pathOf = relative => fileURLToPath(new URL(relative, import.meta.url))
   const flags =
     '--ignoreConfig --noEmit --strict --skipLibCheck --module nodenext --target esnext --types node'
@@ -89,6 +89,8 @@ test('types of results - say in which form a value arrives', () => {
     pathOf('../support/received-types.ts'),
     pathOf('../support/step-types.ts'),
     pathOf('../support/queue-types.ts'),
+    pathOf('../support/definition-types.ts'),
   ]
-  expect(spawnSync(process.execPath, args, { encoding: 'utf8' })).toMatchObject({ stdout: '', status: 0 })
+  const errors = spawnSync(process.execPath, args, { encoding: 'utf8' }).stdout.trim().split('\n')
+  expect(errors).toEqual(Array(2).fill(expect.stringMatching(/"rendr".*"remind" \| "render" \| "tidy"/)))
 })

@@ -22,6 +22,12 @@ import { checkInputs, checkJobId, isJobId, type SubmittedJob } from '../jobs/job
 import { TaskNotFoundError } from '../queues/model/errors.ts'
 import { ConnectedQueue } from '../queues/client/connected-queue.ts'
 import type { QueueConnection } from '../queues/client/queue-connection.ts'
+import type {
+  DefinedQueue,
+  Inferred,
+  QueueDefinition,
+  QueueMessages,
+} from '../queues/client/queue-definition.ts'
 import type { Queue, QueueOptions } from '../queues/client/queue.ts'
 import { TaskHandle, type QueuedTask } from '../queues/client/queued-task.ts'
 import { queuesOf, type Queues } from '../queues/client/queues.ts'
@@ -135,7 +141,12 @@ export abstract class BaseCluster<Tasks> {
     return this.findJob(id)
   }
 
-  queue<QueueTasks>(name: string, options: QueueOptions = {}): Queue<QueueTasks> {
+  queue<QueueTasks, Messages extends QueueMessages>(
+    definition: QueueDefinition<QueueTasks, Messages> & Inferred<QueueTasks>,
+    options?: QueueOptions,
+  ): DefinedQueue<QueueTasks, Messages>
+  queue<QueueTasks>(name: string, options?: QueueOptions): Queue<QueueTasks>
+  queue(name: string, options: QueueOptions = {}): unknown {
     return new ConnectedQueue(
       this.#queues,
       name,

@@ -8,14 +8,28 @@ import type {
   LockOptions,
 } from '@conclave/recipes'
 import type { AnyTaskModule } from '../base/tasks/task.ts'
+import type {
+  DefinedQueue,
+  Inferred,
+  QueueDefinition,
+  QueueMessages,
+} from '../queues/client/queue-definition.ts'
+import type { Queue, QueueOptions } from '../queues/client/queue.ts'
 import type { Cluster } from './cluster.ts'
 
 /**
  * What `connectCluster` returns: a `Cluster` with locks, elections, configuration and services on the same connection.
  * A name that starts with a slash is a znode path. All clusters on the same servers share these names.
- * The four methods send no request, and throw `UsageError`.
+ * These methods send no request, and throw `UsageError`.
  */
 export interface ClusterConnection<Tasks = AnyTaskModule> extends Cluster<Tasks> {
+  /** Returns a queue with the types of its `defineQueue`. */
+  queue<QueueTasks, Messages extends QueueMessages>(
+    definition: QueueDefinition<QueueTasks, Messages> & Inferred<QueueTasks>,
+    options?: QueueOptions,
+  ): DefinedQueue<QueueTasks, Messages>
+  /** See `Cluster.queue`. */
+  queue<QueueTasks = Tasks>(name: string, options?: QueueOptions): Queue<NoInfer<QueueTasks>>
   /**
    * The lock at `/locks/NAME`.
    *

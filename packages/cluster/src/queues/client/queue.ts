@@ -107,7 +107,11 @@ export interface Queue<Tasks = AnyTaskModule> extends Omissible<{
    * const task = await queue.add('welcome', 'ada@example.com', { attempts: 5, backoff: { delayMs: 1_000 } })
    * console.log(await task.result())
    */
-  add<Name extends TaskName<Tasks>, Encoding extends ValueEncoding = 'json'>(
+  add<
+    // `keyof` makes a compiler error list the names, instead of the alias.
+    Name extends TaskName<Tasks> & keyof Tasks,
+    Encoding extends ValueEncoding = 'json',
+  >(
     task: Name | `${string}#${Name}`,
     ...rest: undefined extends TaskInput<Tasks, Name>
       ? [input?: TaskInput<Tasks, Name>, options?: AddOptions & { readonly encoding?: Encoding | undefined }]
