@@ -100,6 +100,43 @@ test('deadline - stops retries, but neither a flow that has begun nor the retry 
   expect([await scene.endOf(tasks[1]!), await scene.endOf(tasks[2]!)]).toEqual(['awake', 'cured'])
 })
 
+test.for(['task', 'step'])(
+  'deadline - stays after a failed step, in the backoff of the %s and under a new leader',
+  async whose => {
+    const retries = {
+      attempts: 9,
+      backoff: { delayMs: 4 * MINUTE_MS, maxDelayMs: 4 * MINUTE_MS, jitter: false },
+    }
+    let runs = 0
+    await using scene = await startScene((_input: unknown, { step }: Context) =>
+      step('send', () => Promise.reject(new Error(`run ${++runs}`)), whose === 'step' ? retries : {}),
+    )
+    const task = await scene.does(scene.queue.add('work', 1, { ...retries, expiresInMs: 7 * MINUTE_MS }))
+    await scene.world.advance(3_000)
+    await scene.skip(4 * MINUTE_MS)
+    await scene.world.advance(3_000)
+    await scene.takeOver()
+    await scene.skip(10 * MINUTE_MS)
+    expect(await scene.endOf(task)).toBe('TASK_FAILED')
+    expect([await scene.does(task.info()), runs]).toMatchObject([EXPIRED, 2])
+  },
+)
+
+test('deadline - after a burst, failure tasks leave the rate limit to tasks that can expire', async () => {
+  await using scene = await startScene(() => 'done')
+  const { queue, does, world } = scene
+  await does(queue.configure({ failureTask: { task: 'report' }, rateLimit: { max: 10, durationMs: 1_000 } }))
+  const code = { task: 'work', input: 1, expiresInMs: 2_000 }
+  await does(queue.addMany(Array(200).fill(code)))
+  await world.advance(2_100)
+  const { expired } = await does(queue.stats())
+  expect(expired).toBeGreaterThan(150)
+  for (let left = 100; left > 0; left--) await Promise.all([queue.addMany([code]), world.advance(125)])
+  expect((await does(queue.stats())).waiting).toBeGreaterThan(100)
+  await does(queue.drained())
+  expect(await does(queue.stats())).toMatchObject({ expired, succeeded: 300 })
+})
+
 test('deadline - a new leader lets the attempt go on that has begun in time', async () => {
   await using scene = await startScene()
   const { queue, does, world } = scene

@@ -20,7 +20,7 @@ test('failure task - gets the ids, the names and the error, also in a full queue
   expect(await scene.endOf(task)).toBe('TASK_FAILED')
   const { error } = await does(task.info())
   expect((await does(alerts.list({ task: 'report' }))).tasks.map(({ input }) => input)).toEqual([
-    { id: task.id, ownId: 'order-17', queue: 'q', task: 'work', error },
+    { id: task.id, ownId: 'order-17', queue: 'q', task: 'work', input: 1, error },
   ])
 })
 
@@ -100,4 +100,18 @@ test('failure task - refuses a setting that names no task or no queue', async ()
   await using scene = await startScene()
   for (const bad of ['report', {}, { task: '' }, { task: 'a', queue: 'a/b' }, { task: 'a', attempts: 1 }])
     await expect(scene.queue.configure({ failureTask: bad as never })).rejects.toThrow('it must be { task }')
+})
+
+test('failure task - gets a copy of an input of up to 16 KiB, in its encoding', async () => {
+  await using scene = await startScene(reporting)
+  const { queue, does, producer } = scene
+  const alerts = producer.queue('alerts')
+  await does(alerts.pause())
+  await does(queue.configure({ failureTask: { task: 'report', queue: 'alerts' }, deadLetterMs: 0 }))
+  const fits = 'x'.repeat(16 * 1024 - 2)
+  for (const [input, encoding] of [[fits], [`${fits}x`], [7n, 'rich']] as const)
+    await scene.endOf(await does(queue.add('work', input, { encoding })))
+  const { tasks } = await does(alerts.list())
+  const reports = await does(Promise.all(tasks.map(({ id }) => alerts.task(id).input())))
+  expect(reports.map(report => (report as FailedTask).input)).toEqual([fits, undefined, 7n])
 })

@@ -108,7 +108,7 @@ export class ConnectedQueue<Tasks> implements Queue<Tasks> {
       throw new UsageError(`waitMs is ${waitMs}; it must be a number of milliseconds from 1`)
     this.name = name
     this.#connection = connection
-    this.#preparer = new TaskPreparer(name, options)
+    this.#preparer = new TaskPreparer(name, options, connection.source)
     this.#waitMs = waitMs
     this.#roomMs = options.waitMs ?? DEFAULT_WAIT_MS
     this.#startWorker = startWorker

@@ -8,6 +8,7 @@ import { encodeValue, encodingOf, type ValueEncoding } from '../../base/tasks/va
 import type { ChangeAnswer, ChangeRequest } from '../model/control.ts'
 import { QueueFullError } from '../model/errors.ts'
 import type { TaskView } from '../model/messages.ts'
+import { warnOfLateStart } from './late-start.ts'
 import type { QueueConnection } from './queue-connection.ts'
 
 /** A new input for a task. */
@@ -105,6 +106,8 @@ export async function requestChange(
       if (answer.type === 'refused' && answer.isUploadGone === true) return 'uploadGone'
       if (answer.type === 'refused')
         throw new UsageError(`task ${formatTaskId(view.id)} has not changed: ${answer.reason}`)
+      if (answer.type === 'applied')
+        warnOfLateStart(connection.source, view, { ...request.changes, expiresAtMs: view.expiresAtMs })
       if (answer.type !== 'later') return answer.type === 'applied'
       await sleep(clock, ASK_AGAIN_MS, wait.signal)
     }

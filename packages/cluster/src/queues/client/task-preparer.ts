@@ -5,6 +5,7 @@ import type { TaskKind, TaskPlacing } from '../../base/tasks/step-request.ts'
 import { encodeValue, type ValueEncoding } from '../../base/tasks/value-encoding.ts'
 import { InvalidInputError } from '../model/errors.ts'
 import { kindIdOf } from '../model/kind-id.ts'
+import { warnOfLateStart, type WarningPorts } from './late-start.ts'
 import type { QueueOptions } from './queue.ts'
 
 /** A program may use a new priority for each task, so the cache needs a limit. */
@@ -24,14 +25,16 @@ export function withTrace(task: PreparedTask, trace: string | undefined): Prepar
 export class TaskPreparer {
   readonly #queue: string
   readonly #options: QueueOptions
+  readonly #ports: WarningPorts
   /** Equal kinds are one object, so that a frame names them once. */
   readonly #kinds = new Map<string, TaskKind>()
 
-  constructor(queue: string, options: QueueOptions) {
+  constructor(queue: string, options: QueueOptions, ports: WarningPorts) {
     const { defaults, schemas = {} } = options
     if (defaults !== undefined) checkDefaults(defaults)
     checkSchemas(schemas)
     this.#queue = queue
+    this.#ports = ports
     this.#options = options
   }
 
@@ -47,6 +50,7 @@ export class TaskPreparer {
     const encode = (value: unknown): PreparedTask => {
       const line = encodeValue(value, 'input', encoding ?? options.encoding)
       const placing = placingOf(options)
+      if (placing !== undefined) warnOfLateStart(this.#ports, kind, placing)
       return {
         kind,
         placing: given.id === undefined ? placing : Object.assign(placing ?? {}, { ownId: given.id }),

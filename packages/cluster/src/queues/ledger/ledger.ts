@@ -429,11 +429,11 @@ export class Ledger {
         forgetFailures(details)
         return this.#renew(row, 0)
       case 'begin':
-        dropDeadline(details)
+        if (record[3] !== true) dropDeadline(details)
         return beginEntry((details.journal ??= newJournal()), record[2])
       case 'put':
         this.format = 2
-        dropDeadline(details)
+        if (record[3] !== true) dropDeadline(details)
         if (isRetriedRun(record[2], findEntry(details.journal, record[2].name))) totals.retried++
         return putEntry((details.journal ??= newJournal()), record[2])
       case 'settle': {

@@ -58,9 +58,10 @@ export type LogRecord =
   /** Removes a dead letter or a remembered key. */
   | readonly [type: 'remove', id: TaskId]
   | readonly [type: 'park', id: TaskId, seen: number]
-  | readonly [type: 'begin', id: TaskId, entry: JournalEntry]
+  /** An entry lifts the task's deadline, unless its step has only failed. 0.6.0 ignores `keepsDeadline`. */
+  | readonly [type: 'begin', id: TaskId, entry: JournalEntry, keepsDeadline?: true]
   /** Adds or replaces an open entry. It needs format version 2. */
-  | readonly [type: 'put', id: TaskId, entry: JournalEntry]
+  | readonly [type: 'put', id: TaskId, entry: JournalEntry, keepsDeadline?: true]
   /** Ends an entry of the journal. The text is its value. `from` is the wait that had this event first. */
   | readonly [type: 'settle', id: TaskId, name: string, status: TaskEnd, from?: string]
   /** The text is the event's value. */

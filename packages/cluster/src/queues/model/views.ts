@@ -189,6 +189,8 @@ export interface FailedTask {
   readonly task: string
   /** Set for the child of a flow. */
   readonly parentId?: string | undefined
+  /** A copy of the task's input, if that has at most 16 KiB. The copy outlives the removal of the task. */
+  readonly input?: unknown
   /** An error of more than 4 KiB is shortened. */
   readonly error: TaskError
 }

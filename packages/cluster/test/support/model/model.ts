@@ -406,7 +406,6 @@ export class Model {
     const forMs = call.kind === 'sleep' ? call.ms : call.kind === 'waitFor' ? call.timeoutMs : Infinity
     const entry: Entry = { name, stage: task.stage, call, dueAtMs: this.nowMs + forMs }
     task.journal.push(entry)
-    task.expiresAtMs = Infinity
     if (call.kind === 'step') {
       let run = count(task, name)
       for (let left = (call.attempts ?? 1) - 1; left > 0 && run <= call.failures; left--) {
@@ -426,6 +425,7 @@ export class Model {
       const at = task.events.findIndex(({ event }) => event === call.event)
       if (at >= 0) this.#settle(entry, { value: task.events.splice(at, 1)[0]!.value })
     }
+    if (call.kind !== 'step' || entry.end!.error === undefined) task.expiresAtMs = Infinity
     return entry
   }
 
@@ -473,8 +473,13 @@ export class Model {
     const { failureTask } = task.queue.settings
     if (failureTask === undefined || task.reports !== undefined || (state !== 'dead' && state !== 'failed'))
       return
-    const report = { name: failureTask.task, options: {}, program: REPORT_PROGRAM }
-    this.add(this.queue(failureTask.queue ?? task.queue.name), REPORT, report).reports = {
+    const target = this.queue(failureTask.queue ?? task.queue.name)
+    const hasExpiry =
+      (target === task.queue && end.error === 'TaskExpiredError') ||
+      target.tasks.some(each => isLive(each) && each.expiresAtMs < Infinity)
+    const options = target.settings.rateLimit !== undefined && hasExpiry ? { priority: -1_000_000 } : {}
+    const report = { name: failureTask.task, options, program: REPORT_PROGRAM }
+    this.add(target, REPORT, report).reports = {
       task,
       error: end.error!,
     }

@@ -6,7 +6,7 @@ import { findEntry } from '../../ledger/tasks/journal.ts'
 import type { EndingState, LedgerState } from '../../state/queue-state.ts'
 import { noteFailedStep } from '../tasks/attempt-notes.ts'
 import { shorten } from '../tasks/endings.ts'
-import { settleEntry } from '../journals/journal-news.ts'
+import { settleEntry, writeFailedStep } from '../journals/journal-news.ts'
 
 type RunRequest = Extract<StepRequest, { readonly kind: 'step' }>
 
@@ -29,9 +29,11 @@ export function recordRun(state: EndingState, row: Row, request: RunRequest): vo
   if (retry !== undefined) {
     const waitMs = Math.ceil(backoffMs(retry.backoff, attempts!, ports.random()))
     const dueAtMs = waitMs === 0 ? undefined : nowMs + waitMs
-    return log.write(['put', id, { ...entry, dueAtMs, error: shorten(value) }])
+    return writeFailedStep(state, row, 'put', { ...entry, dueAtMs, error: shorten(value) })
   }
-  log.write([open === undefined ? 'begin' : 'put', id, entry])
+  const type = open === undefined ? 'begin' : 'put'
+  if (status === 'failed') writeFailedStep(state, row, type, entry)
+  else log.write([type, id, entry])
   settleEntry(state, row, entry, [status, value])
 }
 
@@ -46,6 +48,6 @@ export function shortenBackoffs(state: EndingState, row: Row, delayMs = 0): void
   const latestMs = Math.floor(state.ports.now()) + delayMs
   for (const entry of stepsInBackoff(state, row)) {
     const dueAtMs = delayMs === 0 ? undefined : Math.min(entry.dueAtMs!, latestMs)
-    state.log.write(['put', state.tasks.ids[row]!, { ...entry, dueAtMs }])
+    writeFailedStep(state, row, 'put', { ...entry, dueAtMs })
   }
 }

@@ -95,7 +95,7 @@ export function settleDue(state: WaitState, row: Row, nowMs: number): boolean {
   const due = journal.entries.filter(({ end, dueAtMs = Infinity }) => end === undefined && dueAtMs <= nowMs)
   for (const entry of due.sort((a, b) => a.dueAtMs! - b.dueAtMs!)) {
     if (entry.kind === 'step') {
-      state.log.write(['put', state.tasks.ids[row]!, { ...entry, dueAtMs: undefined }])
+      writeFailedStep(state, row, 'put', { ...entry, dueAtMs: undefined })
       continue
     }
     // A journal that is nearly full has no room for a long name in the message.
@@ -110,4 +110,15 @@ export function settleDue(state: WaitState, row: Row, nowMs: number): boolean {
   }
   if (due.length > 0) wake(state, row)
   return due.length > 0
+}
+
+/** Logs the entry of a step that has not succeeded. The flow has achieved nothing by that, so it keeps its deadline. */
+export function writeFailedStep(
+  { log, tasks }: WaitState,
+  row: Row,
+  type: 'begin' | 'put',
+  entry: JournalEntry,
+): void {
+  const record = [type, tasks.ids[row]!, entry] as const
+  log.write(tasks.deadlineOf(row) === Infinity ? record : [...record, true])
 }

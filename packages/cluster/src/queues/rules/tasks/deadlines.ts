@@ -3,12 +3,12 @@ import { EXPIRED } from '../../model/expired.ts'
 import { Phase } from '../../ready/ready-tasks.ts'
 import type { AdmissionState } from '../../state/queue-state.ts'
 import { endTask } from './endings.ts'
-import { addFailureTask } from './failure-tasks.ts'
+import { addFailureTask, failingTaskOf } from './failure-tasks.ts'
 
 /** Ends a task whose deadline has passed, unless an attempt runs. `ReadyTasks.place` sets its timer again after that attempt. */
 export function onDeadline(state: AdmissionState, row: Row): void {
-  const { tasks, ready, running } = state
-  const task = tasks.fieldsOf(row)
+  const { ready, running } = state
+  const task = failingTaskOf(state, row)
   // Only the worker knows whether a held task has begun.
   if (ready.phaseOf(row) === Phase.held)
     return state.effects.dispatch({ type: 'backlogsRestricted', backlogIds: [task.kind.id] })

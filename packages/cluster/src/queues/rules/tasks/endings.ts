@@ -11,7 +11,7 @@ import { Phase } from '../../ready/ready-tasks.ts'
 import type { AdmissionState, EndingState, WaitState } from '../../state/queue-state.ts'
 import { noteAction } from './actions.ts'
 import { noteAttempt, type AttemptReport } from './attempt-notes.ts'
-import { addFailureTask } from './failure-tasks.ts'
+import { addFailureTask, failingTaskOf } from './failure-tasks.ts'
 import { releaseJobs } from '../journals/child-jobs.ts'
 import { tellParent } from '../journals/journal-news.ts'
 import { dropForNextAttempt } from '../journals/repeats.ts'
@@ -82,7 +82,7 @@ export function failTask(state: AdmissionState, row: Row, report: Failure): void
     report.isFinal === true
       ? undefined
       : planRetry(tasks.optionsOf(row), details ?? {}, cause, ports.random, report.isLapse)
-  const failed = planned === undefined ? tasks.fieldsOf(row) : undefined
+  const failed = planned === undefined ? failingTaskOf(state, row) : undefined
   state.feeds.explainFailure({ queue: kind.queue, attempt, workerId, error })
   if (planned !== undefined) {
     const retry = {

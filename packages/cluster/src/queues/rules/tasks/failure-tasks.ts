@@ -1,23 +1,48 @@
 import { DEFAULT_ATTEMPTS } from '../../../base/tasks/retry-rules.ts'
 import { formatTaskId, type TaskId } from '../../../base/tasks/task-id.ts'
+import { decodeValue, encodeValue, encodingOf } from '../../../base/tasks/value-encoding.ts'
+import { isReference } from '../../../storage/values/value-reference.ts'
 import type { KindEntry } from '../../ledger/catalogue/catalogue.ts'
+import type { Row } from '../../ledger/structures/columns.ts'
 import type { TaskFields } from '../../ledger/tasks/task-table.ts'
+import { EXPIRED } from '../../model/expired.ts'
 import type { FailedTask } from '../../model/views.ts'
 import type { AdmissionState } from '../../state/queue-state.ts'
 import { boundedError } from './attempt-notes.ts'
-import { internKind } from './kinds.ts'
+import { internKind, ownOptionsOf } from './kinds.ts'
+
+/** A failure task ignores its queue's size limits, so its copy of the input must be small. */
+const MAX_COPIED_INPUT_BYTES = 16 * 1024
+const YIELDING_PRIORITY = -1_000_000
+
+interface FailingTask extends TaskFields {
+  /** Encoded. */
+  readonly input: string | undefined
+}
+
+/** Reads what `addFailureTask` needs, before the task's end frees its row. */
+export function failingTaskOf({ tasks }: AdmissionState, row: Row): FailingTask {
+  const fields = tasks.fieldsOf(row)
+  const input = fields.kind.queue.settings.failureTask === undefined ? '' : tasks.inputOf(row)
+  const isSmall = input !== '' && !isReference(input) && Buffer.byteLength(input) <= MAX_COPIED_INPUT_BYTES
+  return { ...fields, input: isSmall ? input : undefined }
+}
 
 /**
  * Adds the `failureTask` of the queue, if it has one. Call this in the group of the record that fails the task for good. `error`
  * is JSON. Nobody could repeat the add, so it ignores all limits.
  */
-export function addFailureTask(state: AdmissionState, failed: TaskFields, error: string): void {
+export function addFailureTask(state: AdmissionState, failed: FailingTask, error: string): void {
   const { name, settings } = failed.kind.queue
   const { ownId, parentId, isAfterFailure, trace } = failed.details ?? {}
   if (settings.failureTask === undefined || isAfterFailure) return
   const { task, queue = name } = settings.failureTask
-  const kind = internKind(state, { queue, task, attempts: DEFAULT_ATTEMPTS }, true) as KindEntry
-  const input: FailedTask = {
+  const priority = mustYield(state, queue, queue === name && error === EXPIRED)
+    ? YIELDING_PRIORITY
+    : undefined
+  const given = { queue, task, attempts: DEFAULT_ATTEMPTS, priority }
+  const kind = internKind(state, given, true) as KindEntry
+  const report: FailedTask = {
     id: formatTaskId(failed.id),
     ownId,
     queue: name,
@@ -26,8 +51,34 @@ export function addFailureTask(state: AdmissionState, failed: TaskFields, error:
     error: boundedError(error),
   }
   const id = (0 - state.ledger.nextTicket) as TaskId
-  state.log.write(['add', id, kind.number, 0, null, { isAfterFailure: true, trace }], JSON.stringify(input))
+  const details = { isAfterFailure: true, trace, options: ownOptionsOf(kind, given) } as const
+  state.log.write(['add', id, kind.number, 0, null, details], withInput(report, failed.input))
   const row = state.tasks.rowOf(id)
   state.ready.enter(row)
   state.unwritten.hold(row)
+}
+
+/** Otherwise failure tasks would use up the rate limit, so that more tasks expire and add more failure tasks. */
+function mustYield(
+  { ledger: { catalogue } }: AdmissionState,
+  name: string,
+  hasJustExpired: boolean,
+): boolean {
+  const queue = catalogue.queues.get(name)
+  if (queue?.settings.rateLimit === undefined) return false
+  return (
+    hasJustExpired || [...catalogue.kinds.values()].some(kind => kind.queue === queue && kind.deadlines > 0)
+  )
+}
+
+/** The report takes the input's encoding. */
+function withInput(report: FailedTask, input: string | undefined): string {
+  const json = JSON.stringify(report)
+  if (input === undefined) return json
+  try {
+    return encodeValue({ ...JSON.parse(json), input: decodeValue(input) }, 'input', encodingOf(input))
+  } catch {
+    // An unreadable input may be the very reason for the failure.
+    return json
+  }
 }
