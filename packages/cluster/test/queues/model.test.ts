@@ -1,8 +1,10 @@
 // @module-tag ci
 
+import fc from 'fast-check'
 import { test } from 'vitest'
 import { FIRST_SEED } from '../../../../test/support/seeds.ts'
 import { CASES, checkModel } from '../support/model/check.ts'
+import { HISTORIES } from '../support/model/histories.ts'
 import { play } from '../support/model/play.ts'
 
 for (const [kind, mode, slots] of CASES) {
@@ -28,5 +30,9 @@ test('model of the guides - a change in the inbox replaces a task while the lead
   )
 })
 
-test("model of the guides - a flow with an order key uses the turn of its child's order key", () =>
-  checkModel(['endings', 'one leader', 1], 960_648, 2))
+test.for([
+  ["a flow with an order key uses the turn of its child's order key", 'one leader', 960_648, 2],
+  ['a key joins the round when its task is back from the store', 'shelves', 38_657, 24],
+] as const)('model of the guides - %s', ([, mode, seed, numRuns]) =>
+  play(fc.sample(HISTORIES['endings']!, { seed, numRuns, unbiased: true }).at(-1)!, mode, 1),
+)

@@ -41,6 +41,8 @@ export class Comparison {
   readonly #system: System
   /** As of the end of the last action, and since then. */
   #contenders: readonly Task[] = []
+  /** The contenders that were in the store after the last action. */
+  #shelved: readonly Task[] = []
   readonly #begun: Task[] = []
   /** The failure tasks that have appeared since the last action. */
   #reports: Handle[] = []
@@ -212,7 +214,10 @@ export class Comparison {
             throw new Error(`${task.label} has begun before ${other.label}, although ${reason}`)
         }
     // A key whose next task does not fit into the front joins the round when that task is back.
-    for (const task of contenders) if (this.#system.isInStore(this.idOf(task)!)) task.overtakenBy = []
+    // That may be after the starts of this action.
+    const shelved = contenders.filter(task => this.#system.isInStore(this.idOf(task)!))
+    for (const task of [...this.#shelved, ...shelved]) task.overtakenBy = []
+    this.#shelved = shelved
     this.#contenders = contenders
     this.#begun.length = 0
   }
