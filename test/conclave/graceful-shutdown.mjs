@@ -19,7 +19,7 @@ async function finish(name, after) {
   busy++
   await (way === 'hang' ? new Promise(() => {}) : after)
   await cluster.queue('log').add('line', name)
-  console.log(name)
+  process.stdout.write(`${name}\n`)
   finished.emit(name)
 }
 

@@ -31,7 +31,7 @@ const handlers = {
 }
 const REPORTS = defineQueue<typeof handlers, Messages>('reports')
 
-export async function check(cluster: ClusterConnection, untyped: any): Promise<void> {
+export async function check(cluster: ClusterConnection): Promise<void> {
   const queue = cluster.queue(REPORTS)
   await queue.work(handlers)
   await queue.work({ render: async (_month, { waitFor }) => (await waitFor('approved')).by })
@@ -63,7 +63,7 @@ export async function check(cluster: ClusterConnection, untyped: any): Promise<v
     if (event.type === 'progress') expectTypeOf(event.progress).toEqualTypeOf<number>()
   expectTypeOf(await queue.task('a').result()).toEqualTypeOf<string | number | boolean>()
   expectTypeOf(await queue.task<'render'>('a').result()).toEqualTypeOf<string>()
-  await (await cluster.queue(untyped).add('anything', 1)).send('any event')
+  await (await cluster.queue(JSON.parse('"untyped"')).add('anything', 1)).send('any event')
 
   await queue.add('rendr', 'May')
   await cluster.queue<typeof handlers>('reports').add('rendr', 'May')

@@ -33,7 +33,7 @@ test('one connection - shares its znodes with the recipes', { tags: ['quick'] },
 
 test('one connection - refuses bad names and options', { tags: ['quick'] }, async () => {
   const scene = await serviceScene()
-  const cluster: any = await scene.connect()
+  const cluster = await scene.connect()
   for (const method of ['lock', 'election', 'config', 'service']) {
     for (const name of ['', '/', 'a//b', '..', 'a/', 7, undefined])
       expect(() => cluster[method](name)).toThrow(/is not a valid \w+ name: /)
@@ -105,7 +105,7 @@ test('service - a closing leader finishes its admitted request, declines others,
   const a = await scene.instance('a', context =>
     context.request.url === '/download' ? download.promise : slow(context),
   )
-  const background: any = await a.untilLeading()
+  const background = await a.untilLeading()
   const b = await scene.instance(
     'b',
     asLeader(() => String(order.push('b'))),
