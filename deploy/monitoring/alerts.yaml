@@ -22,6 +22,14 @@ groups:
           summary: The servers of {{ $labels.job }} have no quorum, or cannot be reached.
           runbook_url: docs/guides/alerts.md#conclavenoquorum
 
+      - alert: ConclaveProgramFailing
+        expr: max by (job, program) (conclave_program_failing) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: The program {{ $labels.program }} of {{ $labels.job }} is in a crash loop, or lacks copies.
+          runbook_url: docs/guides/alerts.md#conclaveprogramfailing
+
       - alert: ConclaveServerDown
         expr: min by (job) (conclave_troubles{kind="serverDown"}) > 0
         for: 10m

@@ -19,6 +19,21 @@ tests:
               summary: 'No gateway of shop answers, so no other alert can fire.'
               runbook_url: docs/guides/alerts.md#conclavenometrics
 
+  - name: one program fails
+    interval: 1m
+    input_series:
+      - { series: 'conclave_program_failing{job="shop", instance="a", program="web"}', values: 0 1x4 }
+      - { series: 'conclave_program_failing{job="shop", instance="a", program="worker"}', values: 0x5 }
+    alert_rule_test:
+      - { eval_time: 1m, alertname: ConclaveProgramFailing }
+      - eval_time: 2m
+        alertname: ConclaveProgramFailing
+        exp_alerts:
+          - exp_labels: { severity: critical, job: shop, program: web }
+            exp_annotations:
+              summary: The program web of shop is in a crash loop, or lacks copies.
+              runbook_url: docs/guides/alerts.md#conclaveprogramfailing
+
   - name: no gateway was ever scraped
     interval: 1m
     input_series: []

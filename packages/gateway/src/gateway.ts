@@ -52,6 +52,7 @@ import { taskControlRoutes } from './routes/task-control.ts'
 import { taskSearchRoutes } from './routes/task-search.ts'
 import { serverRoutes } from './routes/servers.ts'
 import { partitionRoutes } from './routes/partitions.ts'
+import { programRoutes } from './routes/programs.ts'
 import { secretRoutes } from './routes/secret.ts'
 import { scheduleRoutes } from './routes/schedules.ts'
 import { serviceRoutes } from './routes/services.ts'
@@ -166,6 +167,7 @@ export class Gateway {
       ...accessRoutes(),
       ...clusterRoutes(this.#monitor, this.#events),
       ...fleetRoutes(cluster),
+      ...programRoutes(cluster),
       ...jobRoutes(cluster, this.#monitor),
       ...taskSearchRoutes(cluster),
       ...queueRoutes(cluster, this.#clock),

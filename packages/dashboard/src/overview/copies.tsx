@@ -11,7 +11,7 @@ interface CopiesProps {
   readonly onWritten: () => void
 }
 
-/** The copies of a user's own program. The picture shows only nodes. */
+/** The copies of a user's own program. */
 export function Copies({ fleet, hasControls, onWritten }: CopiesProps): JSX.Element {
   const { isBusy, failure, act } = useAction()
   const rows = fleet.agents.flatMap(({ host, runsService, copies = [] }) =>

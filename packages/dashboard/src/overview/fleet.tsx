@@ -8,6 +8,7 @@ import { useAction } from '../live/use-action.ts'
 import { useRead } from '../live/use-read.ts'
 import { Copies } from './copies.tsx'
 import { RotateSecret } from './rotate-secret.tsx'
+import { Target } from './target.tsx'
 
 interface FleetSectionProps {
   readonly view: ClusterView
@@ -58,6 +59,7 @@ interface FleetProps {
 
 function Agents({ fleet, onWritten }: FleetProps): JSX.Element {
   const { agents, drained } = fleet
+  const unnamed = agents.filter(({ program }) => program === undefined)
   return (
     <>
       {' '}
@@ -74,7 +76,10 @@ function Agents({ fleet, onWritten }: FleetProps): JSX.Element {
         <tbody>
           {agents.map(agent => (
             <tr key={agent.agentId}>
-              <td>{agent.host}</td>
+              <td>
+                {agent.host}
+                {agent.program !== undefined && ` (${agent.program})`}
+              </td>
               <td class="mono">{agent.pid}</td>
               <td class="right">{number(agent.capacity)}</td>
               <td class="right">{number(agent.nodes.length)}</td>
@@ -87,7 +92,16 @@ function Agents({ fleet, onWritten }: FleetProps): JSX.Element {
           ))}
         </tbody>
       </table>
-      <Target key={JSON.stringify(fleet.target)} fleet={fleet} onWritten={onWritten} />
+      {(unnamed.length > 0 || fleet.target !== null) && (
+        <Target
+          key={JSON.stringify(fleet.target)}
+          path="/fleet/target"
+          noun="nodes"
+          target={fleet.target}
+          present={unnamed.reduce((sum, { nodes }) => sum + nodes.length, 0)}
+          onWritten={onWritten}
+        />
+      )}
     </>
   )
 }
@@ -113,50 +127,6 @@ function DrainHost({
       </button>
       <Failure reason={failure} />
     </>
-  )
-}
-
-/** Sets how many nodes all agents together keep alive. */
-function Target({ fleet: { target, agents }, onWritten }: FleetProps): JSX.Element {
-  const present = agents.reduce((sum, { nodes }) => sum + nodes.length, 0)
-  const [min, setMin] = useState(target?.min ?? present)
-  const [max, setMax] = useState(target?.max ?? present)
-  const { isBusy, failure, act } = useAction()
-  const field = (name: string, value: number, set: (value: number) => void): JSX.Element => (
-    <input
-      class="field"
-      type="number"
-      min={0}
-      max={10_000}
-      aria-label={name}
-      value={value}
-      onInput={({ currentTarget }) => set(currentTarget.valueAsNumber)}
-    />
-  )
-  return (
-    <form
-      class="writes target"
-      onSubmit={event => {
-        event.preventDefault()
-        act('PUT', '/fleet/target', { body: { min, max }, onDone: onWritten })
-      }}
-    >
-      Keep {field('Fewest nodes', min, setMin)} to {field('Most nodes', max, setMax)} nodes{' '}
-      <button class="btn small" disabled={isBusy}>
-        Scale
-      </button>
-      {target !== null && (
-        <button
-          type="button"
-          class="btn small"
-          disabled={isBusy}
-          onClick={() => act('DELETE', '/fleet/target', { onDone: onWritten })}
-        >
-          Let each agent decide
-        </button>
-      )}
-      <Failure reason={failure} />
-    </form>
   )
 }
 

@@ -3,6 +3,7 @@ import type { JSX } from 'preact'
 import { addressOf } from '../frame/address.ts'
 import { count, duration, number } from '../frame/format.ts'
 import { inOffice, outageOf } from '../live/cluster-state.ts'
+import { ownPrograms } from './programs.tsx'
 
 export interface HeadlineProps {
   readonly view: ClusterView
@@ -36,6 +37,16 @@ function describe(view: ClusterView, figures: Figures | undefined): Sentences {
         : 'The state of the cluster is unknown'
     return { title, more: 'The figures below may be out of date.' }
   }
+  const failing = troubles.find(({ kind }) => kind === 'programFailing')
+  if (failing !== undefined) return { title: failing.title, more: readinessOf(view.programs ?? []) }
+  const programs = ownPrograms(view)
+  if (nodes.length === 0) {
+    const hasQueues = (figures?.queues?.count ?? 0) > 0
+    return {
+      title: `The agents keep ${count(programs.length, 'program')} alive`,
+      more: `${readinessOf(programs)}${hasQueues ? ' No worker runs, so tasks wait.' : ''}`,
+    }
+  }
   const leader = inOffice(nodes)
   if (leader === undefined) return { title: 'The cluster waits for a leader', more: <Jobs view={view} /> }
   const workers = nodes.filter(
@@ -51,10 +62,17 @@ function describe(view: ClusterView, figures: Figures | undefined): Sentences {
     more: (
       <>
         {queuesOf(view, figures)} <Jobs view={view} />{' '}
-        {newsOf(view) ?? (troubles.length === 0 && 'All nodes are healthy.')}
+        {newsOf(view) ??
+          (programs.length > 0 ? readinessOf(programs) : troubles.length === 0 && 'All nodes are healthy.')}
       </>
     ),
   }
+}
+
+function readinessOf(programs: Readonly<NonNullable<ClusterView['programs']>>): string {
+  const sum = (field: 'ready' | 'desired'): string =>
+    number(programs.reduce((total, each) => total + each[field], 0))
+  return `Copies ready: ${sum('ready')} of ${sum('desired')}.`
 }
 
 /** Events that are no trouble: nodes that leave, and a failover of the last minute. */

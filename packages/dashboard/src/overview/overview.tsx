@@ -14,6 +14,7 @@ import { Hubs } from './hubs.tsx'
 import { Connecting, Sentence } from './no-cluster.tsx'
 import { NodeCard } from './node-card.tsx'
 import { Numbers } from './numbers.tsx'
+import { ownPrograms, Programs } from './programs.tsx'
 import { QueueTable } from './queue-table.tsx'
 import { Stopwatch, useStopwatch } from './stopwatch.tsx'
 import { Store } from './store.tsx'
@@ -34,6 +35,23 @@ export function Overview({ state, selected }: OverviewProps): JSX.Element {
   // Without the gateway, nobody knows whether a trouble lasts.
   const troubles = connection === 'live' ? (view.troubles ?? []) : []
   const absent = connection === 'live' && <AbsentWorkers view={view} />
+  const hasPrograms = ownPrograms(view).length > 0
+  const headline = <Headline view={view} figures={figures} isLost={connection === 'lost'} />
+  if (view.nodes.length === 0 && hasPrograms) {
+    return (
+      <>
+        <div class="head">{headline}</div>
+        <Troubles troubles={troubles} />
+        {absent}
+        <Programs view={view} />
+        <QueueTable figures={figures} hasNodes={false} />
+        <Elections view={view} />
+        <Timeline view={view} />
+        <Fleet view={view} />
+        <Hubs view={view} />
+      </>
+    )
+  }
   const electionsWithoutNodes = (view.elections?.length ?? 0) > 0 && (
     <>
       <Elections view={view} />
@@ -92,11 +110,12 @@ export function Overview({ state, selected }: OverviewProps): JSX.Element {
   return (
     <>
       <div class="head">
-        <Headline view={view} figures={figures} isLost={connection === 'lost'} />
+        {headline}
         {connection === 'live' && <Controls view={view} />}
       </div>
       <Troubles troubles={troubles} />
       {absent}
+      <Programs view={view} />
       <QueueTable figures={figures} hasNodes />
       <Elections view={view} />
       <figure class={withoutLeaderMs === undefined ? '' : 'leaderless'}>

@@ -3,6 +3,7 @@ import type { JSX } from 'preact'
 import { duration } from '../frame/format.ts'
 import { useSize } from '../frame/use-size.ts'
 import { electionName } from './elections.tsx'
+import { ownPrograms, programName } from './programs.tsx'
 
 const SPAN_MS = 600_000
 /** The width of the names on the left. */
@@ -10,7 +11,7 @@ const LEFT = 100
 const LANE = 29
 const MAX_LANES = 3
 
-/** The leaders of the last 10 minutes, and a lane for each host with the nodes that died, froze or joined. */
+/** The leaders of the last 10 minutes, and a lane for each program and host with the nodes that died, froze or joined. */
 export function Timeline({ view }: { readonly view: ClusterView }): JSX.Element {
   const [frame, { width }] = useSize()
   const { events, atMs } = view
@@ -23,13 +24,18 @@ export function Timeline({ view }: { readonly view: ClusterView }): JSX.Element 
   )
   const rows = leaderRows(view)
   const top = (rows.length - 1) * LANE
+  const lanes = [
+    ...programLanes(view),
+    ...hosts.toSorted().map(name => ({ name, events: events.filter(({ host }) => host === name) })),
+  ]
+  const bottom = top + 56 + Math.max(MAX_LANES, lanes.length) * LANE
   return (
     <section aria-labelledby="h-time">
       <div class="section-head">
         <h2 id="h-time">Last 10 minutes</h2>
       </div>
       <div class="timeline" ref={frame}>
-        <svg height={top + 152} role="img" aria-label="Leaders, and nodes that died, froze or joined">
+        <svg height={bottom + 9} role="img" aria-label="Leaders, and nodes that died, froze or joined">
           {rows.map(({ name, terms }, row) => (
             <g key={row} transform={`translate(0 ${row * LANE})`}>
               <text x="0" y="17">
@@ -45,20 +51,20 @@ export function Timeline({ view }: { readonly view: ClusterView }): JSX.Element 
               ))}
             </g>
           ))}
-          {hosts.toSorted().map((host, lane) => (
+          {lanes.map(({ name, events }, lane) => (
             <Lane
-              key={host}
-              host={host}
+              key={lane}
+              host={name}
               y={top + 47 + lane * LANE}
               width={width}
-              marks={events.filter(event => event.host === host).map(event => ({ event, at: x(event.atMs) }))}
+              marks={events.map(event => ({ event, at: x(event.atMs) }))}
             />
           ))}
           {(width < 500 ? [10, 5, 0] : [10, 8, 6, 4, 2, 0]).map(minutes => (
             <text
               key={minutes}
               x={x(atMs - minutes * 60_000)}
-              y={top + 143}
+              y={bottom}
               text-anchor={minutes === 10 ? 'start' : minutes === 0 ? 'end' : 'middle'}
             >
               {minutes === 0 ? 'now' : `${minutes} min`}
@@ -68,6 +74,21 @@ export function Timeline({ view }: { readonly view: ClusterView }): JSX.Element 
       </div>
     </section>
   )
+}
+
+function programLanes(view: ClusterView): { name: string; events: TimelineEvent[] }[] {
+  return ownPrograms(view).map(program => ({
+    name: programName(program),
+    events: program.events
+      .filter(({ atMs }) => view.atMs - atMs < SPAN_MS)
+      .map(({ atMs, kind }) => ({
+        atMs,
+        kind: kind === 'failed' ? 'died' : 'joined',
+        nodeId: 'a copy',
+        host: '',
+        replacedAfterMs: null,
+      })),
+  }))
 }
 
 /** The cluster's own leaders, and those of the elections that have changed last. */

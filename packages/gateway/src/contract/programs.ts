@@ -1,5 +1,5 @@
 import { z } from 'zod'
-import { FleetTarget } from './fleet.ts'
+import { Copy, FleetTarget } from './fleet.ts'
 
 const Count = z.int().min(0)
 
@@ -23,3 +23,20 @@ export const Program = z.object({
   problem: z.string().optional().describe('Describes a crash loop or a lasting shortfall.'),
 })
 export type Program = z.infer<typeof Program>
+
+/** A program with what the overview draws. */
+export const ProgramView = Program.extend({
+  isPlainNodes: z
+    .boolean()
+    .describe('Its agents have no name and run task modules, so `nodes` has its copies.'),
+  copies: z.array(
+    Copy.pick({ name: true, place: true, state: true }).extend({
+      host: z.string(),
+      isLeading: z.boolean().describe('Whether it leads one of your elections.'),
+    }),
+  ),
+  events: z
+    .array(z.object({ atMs: z.number(), kind: z.enum(['failed', 'ready']) }))
+    .describe('The latest times at which a copy failed or came up.'),
+})
+export type ProgramView = z.infer<typeof ProgramView>

@@ -27,6 +27,7 @@ export const TroubleKind = z.enum([
   'tasksFailed',
   'hubUnhealthy',
   'noSpareHub',
+  'programFailing',
 ])
 export type TroubleKind = z.infer<typeof TroubleKind>
 
@@ -34,7 +35,9 @@ export type TroubleKind = z.infer<typeof TroubleKind>
 export const Trouble = z
   .object({
     kind: TroubleKind.describe('Later releases add kinds.'),
-    severity: z.enum(['critical', 'warning']).describe('`critical`: the whole cluster starts no tasks.'),
+    severity: z
+      .enum(['critical', 'warning'])
+      .describe('`critical`: the whole cluster starts no tasks, or a failing program has no ready copy.'),
     title: z.string().describe('What is wrong, for people.'),
     detail: z.string().describe('The cause or the consequence, for people.'),
     count: z.int().min(1).describe('How many things are affected. The texts may name only the first.'),

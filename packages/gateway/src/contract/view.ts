@@ -3,6 +3,7 @@ import { Absence } from './absence.ts'
 import { Election } from './elections.ts'
 import { QueueOverview } from './queue-overview.ts'
 import { HubsHealth } from './hubs.ts'
+import { ProgramView } from './programs.ts'
 import { StoreHealth } from './store.ts'
 import { Trouble } from './troubles.ts'
 
@@ -206,6 +207,7 @@ export const ClusterView = z
     hasLessons: z.boolean().describe('Whether this gateway can run lessons.'),
     troubles: z.array(Trouble).optional().describe('What needs attention, the most urgent first.'),
     nodes: z.array(Node),
+    programs: z.array(ProgramView).optional(),
     absentWorkers: z
       .array(Absence.extend({ host: z.string().describe('The name of the machine.'), pid: Count }))
       .optional()

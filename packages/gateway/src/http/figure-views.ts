@@ -5,6 +5,7 @@ import type { Election } from '../contract/elections.ts'
 import type { Fleet } from '../contract/fleet.ts'
 import type { JobDetails } from '../contract/jobs.ts'
 import type { Partition } from '../contract/partitions.ts'
+import type { ProgramView } from '../contract/programs.ts'
 import type { ListedQueue, QueueOverview } from '../contract/queue-overview.ts'
 import type { QueuedTaskDetails, QueuedTaskPage, StepDetails } from '../contract/queued-tasks.ts'
 import type { QueueDetails } from '../contract/queues.ts'
@@ -60,7 +61,7 @@ function numbersAnd<Whole>(...fields: Parameters<typeof only<Whole>>): View {
 
 type Agent = Fleet['agents'][number]
 
-const AGENT = only<Agent>(['agentId', 'host', 'pid', 'capacity', 'nodes', 'runsService'], {
+const AGENT = only<Agent>(['agentId', 'program', 'host', 'pid', 'capacity', 'nodes', 'runsService'], {
   copies: only<NonNullable<Agent['copies']>[number]>([
     'name',
     'place',
@@ -111,6 +112,24 @@ const election = only<Election>(['path', 'sinceMs', 'candidates', 'leaderChanges
   terms: numbers,
 })
 
+const program = only<ProgramView>(
+  [
+    'name',
+    'target',
+    'queues',
+    'desired',
+    'ready',
+    'restarts',
+    'failures',
+    'memoryBytes',
+    'cpu',
+    'isPlainNodes',
+    'copies',
+    'events',
+  ],
+  { lastFailure: hidden, problem: hidden },
+)
+
 const clusterView: View = only<ClusterView>(
   [
     'cluster',
@@ -126,6 +145,7 @@ const clusterView: View = only<ClusterView>(
   ],
   {
     troubles,
+    programs: program,
     elections: election,
     nodes: numbersAnd<Node>(
       ['id', 'host', 'role', 'state', 'absence', 'queues', 'codeVersion', 'labels', 'fencingToken'],
@@ -257,6 +277,7 @@ export const FIGURE_VIEWS: ReadonlyMap<string, View | 'asAnswered'> = new Map<st
   ['/jobs/{id}', job],
   ['/metrics', 'asAnswered'],
   ['/partitions', only<Partition>(['partition', 'nodeId'])],
+  ['/programs', program],
   ['/queue-task-count', numbers],
   ['/queue-tasks', only<QueuedTaskPage>(['next'], { tasks: task })],
   ['/queues', queue],

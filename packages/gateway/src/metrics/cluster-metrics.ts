@@ -4,6 +4,7 @@ import { boundedLabel } from './bounded-label.ts'
 import { electionMetrics } from './election-metrics.ts'
 import type { Metric, Sample } from './exposition.ts'
 import { hubMetrics } from './hub-metrics.ts'
+import { programMetrics } from './program-metrics.ts'
 import { counter, gauge, sumBy } from './samples.ts'
 
 type NodeFigures = Figures['nodes'][string]
@@ -24,6 +25,7 @@ export function clusterMetrics(view: ClusterView, figures: Figures): readonly Me
     ...storeMetrics(view, figures),
     ...hubMetrics(view.hubs),
     ...electionMetrics(view.elections),
+    ...programMetrics(view.programs),
     ...jobMetrics(view.jobs),
     gauge(
       'conclave_jobs_usable_slots',

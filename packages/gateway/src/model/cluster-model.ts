@@ -17,6 +17,7 @@ import type {
 } from '../contract/view.ts'
 import { JobBoard } from './job-board.ts'
 import { KnownNode } from './known-node.ts'
+import { ProgramBoard } from './program-board.ts'
 
 /** How far the timeline goes back. */
 const HISTORY_MS = 600_000
@@ -43,6 +44,7 @@ export class ClusterModel {
   #runTimes: number[] = []
   #sickWorkers: ReadonlySet<string> = new Set()
   readonly #jobs = new JobBoard()
+  readonly #programs = new ProgramBoard()
 
   constructor(nowMs: number) {
     this.#startedAtMs = nowMs
@@ -59,6 +61,7 @@ export class ClusterModel {
       }
     }
     this.#jobs.onRecords(status.jobs)
+    this.#programs.onStatus(status, nowMs)
     this.#forgetLeft(nowMs)
   }
 
@@ -217,6 +220,7 @@ export class ClusterModel {
             isSick: this.#sickWorkers.has(node.id),
           }),
         ),
+      programs: this.#programs.views,
       mixedCode: findMixedCode(reports),
       store: storeHealthOf(reports),
       jobs: this.#jobs.views(nowMs, this.#isLed),

@@ -22,7 +22,7 @@ export function fleetRoutes(cluster: Cluster): readonly Route[] {
     route({
       method: 'PUT',
       path: '/fleet/target',
-      summary: 'Set how many nodes all agents together keep alive',
+      summary: 'Set how many nodes the agents without a name keep alive',
       request: { body: FleetTarget },
       handle: ({ body }) => cluster.scale(body),
     }),

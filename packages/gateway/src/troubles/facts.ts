@@ -6,7 +6,10 @@ import type { Trouble } from '../contract/troubles.ts'
 import type { ClusterView } from '../contract/view.ts'
 
 /** Everything that the gateway knows about a cluster and its servers. */
-export interface Facts extends Pick<ClusterView, 'nodes' | 'jobs' | 'mixedCode' | 'store' | 'hubs'> {
+export interface Facts extends Pick<
+  ClusterView,
+  'nodes' | 'jobs' | 'mixedCode' | 'store' | 'hubs' | 'programs'
+> {
   /** The gateway's own connection to the servers. */
   readonly connection: ConnectionState
   /** Empty until the servers have been asked. */

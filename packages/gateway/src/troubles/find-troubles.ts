@@ -2,6 +2,7 @@ import type { Trouble } from '../contract/troubles.ts'
 import type { Facts, Finder } from './facts.ts'
 import { hubUnhealthy, noSpareHub } from './hub-troubles.ts'
 import { NODE_FINDERS, noLeader } from './node-troubles.ts'
+import { programFailing } from './program-troubles.ts'
 import { deadLetters, queueFull, queueStalled, queuesUnserved } from './queue-troubles.ts'
 import { outage, serverDown } from './server-troubles.ts'
 import { STORE_FINDERS } from './store-troubles.ts'
@@ -10,6 +11,7 @@ import { deadlock, jobStalled, tasksFailed } from './work-troubles.ts'
 /** The most urgent first. A new kind of trouble needs a finder here, and a name in `TroubleKind`. */
 const FINDERS: readonly Finder[] = [
   noLeader,
+  programFailing,
   serverDown,
   noSpareHub,
   hubUnhealthy,

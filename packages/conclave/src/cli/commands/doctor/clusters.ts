@@ -5,11 +5,13 @@ import {
   storeHealthOf,
   type ClusterOptions,
   type Damage,
+  type ProgramInfo,
   type WorkerInfo,
 } from '@conclave/cluster'
 import { formatEndpoint, forShell, messageOf } from '@conclave/core'
 import { connectCluster, storeOptionsOf } from '../../../api/connect.ts'
 import { LiveNodes } from '../../connecting/live-nodes.ts'
+import { nameOfProgram } from '../../terminal/describe-programs.ts'
 import { declareDeadLine, describeAbsence } from '../../terminal/output.ts'
 import type { Examination } from './examination.ts'
 import type { Finding } from './finding.ts'
@@ -25,7 +27,7 @@ const MAX_OBJECT_READS = 1_000
 const OPEN_THE_PORT =
   'Start the node with another --host or --advertised-host, or open the port in the firewall.'
 
-/** Finds the problems of hubs, damaged records, failing stores, and the nodes that their leaders or this machine cannot reach. */
+/** Finds the problems of hubs and programs, damaged records, failing stores, and the nodes that their leaders or this machine cannot reach. */
 export async function examineClusters(
   zk: ZooKeeper,
   connection: Omit<ClusterOptions, 'cluster'> & { readonly signal: AbortSignal },
@@ -47,6 +49,7 @@ export async function examineClusters(
     findings.push(
       ...hubFindings(name, live.status.hubs),
       ...live.status.workers.flatMap(worker => workerFindings(name, worker)),
+      ...(live.status.programs ?? []).flatMap(program => programFindings(name, program)),
       ...silenceFindings(live),
       ...storeFindings(name, storeHealthOf(live.reports)),
     )
@@ -86,6 +89,20 @@ function workerFindings(
       where: formatEndpoint({ host: address, port }),
       problem: `The leader of cluster ${cluster} cannot reach node ${nodeId} there: ${unreachable}.${since}`,
       advice: OPEN_THE_PORT,
+    },
+  ]
+}
+
+function programFindings(cluster: string, program: ProgramInfo): readonly Finding[] {
+  const { ready, desired, problem } = program
+  if (problem === undefined) return []
+  return [
+    {
+      check: 'program',
+      where: nameOfProgram(program),
+      problem: `This program of cluster ${cluster} has ${ready} of ${desired} copies ready: ${problem}.`,
+      advice:
+        "Check that 'conclave up' runs on its hosts, and read its output. Deploy a fix with 'conclave restart'.",
     },
   ]
 }

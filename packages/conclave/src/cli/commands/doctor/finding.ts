@@ -21,7 +21,8 @@ export interface Finding {
     | 'store'
     | 'registry'
     | 'hub'
-  /** A server, a hub, a worker, or the path of a znode. */
+    | 'program'
+  /** A server, a hub, a worker, a program, or the path of a znode. */
   readonly where: string
   readonly problem: string
   readonly advice: string

@@ -31,6 +31,7 @@ import { describeElections, hasOnlyElections, listElections, type ListedElection
 import { describeReleases, releasesOf, type Release } from './releases.ts'
 import { describeSingleCopies, singleCopiesOf } from './single-copies.ts'
 import { describeMixedCode } from '../../terminal/describe-code.ts'
+import { describePrograms, ownProgramsOf } from '../../terminal/describe-programs.ts'
 import { joinShown, paint, shown, type Shown } from '../../terminal/shown.ts'
 import { withCluster, type ClusterValues } from '../../connecting/with-cluster.ts'
 
@@ -133,10 +134,11 @@ function describe(status: LiveStatus, isLeaderReached: boolean): Shown {
     ...(status.downgradeObstacles ?? []).map(
       obstacle => shown`  ${paint(`a leader of 0.3.0 would serve no queue: ${obstacle}`, 'bad')}`,
     ),
+    ...describePrograms(ownProgramsOf(status)),
     `agents   ${agents.length}`,
     ...agents.map(
-      ({ agentId, host, pid, nodes }) =>
-        `  ${agentId}  on ${host}  pid ${pid}  ${count(nodes.length, 'node')}`,
+      ({ agentId, host, pid, nodes, program }) =>
+        `  ${agentId}  on ${host}  pid ${pid}  ${count(nodes.length, 'node')}${program === undefined ? '' : ` of ${program}`}`,
     ),
     ...(target === null ? [] : [`target   ${describeTarget(target)}`]),
     ...drained.map(({ name, isEmpty }) => `drained  ${name}  ${isEmpty ? 'empty' : 'its tasks are ending'}`),

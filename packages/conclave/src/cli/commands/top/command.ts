@@ -5,6 +5,8 @@ import { aborted } from '../../interrupt.ts'
 import { LiveNodes, NO_NODES, REPORT_MS } from '../../connecting/live-nodes.ts'
 import { clusterOption } from '../../input/options.ts'
 import { count, describeAbsence, duration, say } from '../../terminal/output.ts'
+import { ownProgramsOf, programTable } from '../../terminal/describe-programs.ts'
+import { print } from '../../terminal/line-writer.ts'
 import { printRows } from '../../terminal/print-rows.ts'
 import { formatTable, type Column } from '../../terminal/table.ts'
 import { withCluster, type ClusterValues } from '../../connecting/with-cluster.ts'
@@ -56,7 +58,7 @@ function absencesOf({ status }: LiveNodes): readonly string[] {
 /** `conclave top`: the live metrics of all nodes. */
 export function topCommand(): Command {
   return addConnectionOptions(new Command('top'))
-    .description('show what the nodes are doing: live on a terminal, or once')
+    .description('show what the nodes and programs are doing: live on a terminal, or once')
     .addOption(clusterOption())
     .option('--json', 'once, as JSON, for programs')
     .addHelpText(
@@ -64,7 +66,7 @@ export function topCommand(): Command {
       `
 BUSY is how many tasks a node runs now, and how many it can run at a time. QUEUED tasks wait on the node. ENDED and
 FAILED count the attempts since the start of the node. 100 % CPU is one core. QUEUES shows the queues that
-have slots of their own.
+have slots of their own. For programs as JSON, use 'conclave status --json'.
 
 Example:
   $ conclave top --connect zk1:2181,zk2:2181 --cluster words`,
@@ -76,7 +78,10 @@ async function top(options: TopValues, command: Command): Promise<void> {
   await withCluster(options, command, async (cluster, signal) => {
     await using live = await LiveNodes.observe(cluster, signal)
     if (options.json === true || !process.stdout.isTTY) {
-      await printRows(columnsOf(live.reports), live.reports, { ...options, whenEmpty: NO_NODES })
+      const programs = options.json === true ? [] : ownProgramsOf(live.status)
+      if (live.reports.length > 0 || programs.length === 0)
+        await printRows(columnsOf(live.reports), live.reports, { ...options, whenEmpty: NO_NODES })
+      if (programs.length > 0) await print(joinShown(['', ...programTable(programs)], '\n'))
       if (options.json !== true) for (const line of absencesOf(live)) say(line)
       return
     }
@@ -91,8 +96,12 @@ async function top(options: TopValues, command: Command): Promise<void> {
       const head = `${first}, ${count(running, 'job')} running. Ctrl-C ends this.`
       const table = formatTable(columnsOf(reports), reports, { maxWidth: process.stdout.columns })
       const notes = absencesOf(live).map(line => paint(line, 'bad'))
+      const programs = ownProgramsOf(status)
+      const above = programs.length === 0 ? [] : [...programTable(programs, process.stdout.columns), '']
       // Clear the screen from the top, so that the table stays in its place.
-      process.stdout.write(shown`\u001b[H\u001b[J${head}\n\n${joinShown([table, ...notes], '\n')}\n`.escaped)
+      process.stdout.write(
+        shown`\u001b[H\u001b[J${head}\n\n${joinShown([...above, table, ...notes], '\n')}\n`.escaped,
+      )
     }
     draw()
     const timer = setInterval(draw, REPORT_MS)

@@ -1,0 +1,67 @@
+import type { ClusterStatus, ProgramInfo } from '@conclave/cluster'
+import { count } from './output.ts'
+import { paint, type Shown } from './shown.ts'
+import { formatTable, type Column } from './table.ts'
+
+const COLUMNS: readonly Column<ProgramInfo>[] = [
+  { title: 'PROGRAM', text: nameOfProgram },
+  {
+    title: 'READY',
+    isNumber: true,
+    text: ({ ready, desired }) => `${ready}/${desired}`,
+    tone: ({ problem }) => (problem === undefined ? undefined : 'bad'),
+  },
+  { title: 'RESTARTS', isNumber: true, text: ({ restarts }) => String(restarts) },
+  { title: 'CPU', isNumber: true, text: cpuOf },
+  { title: 'MEMORY', isNumber: true, text: memoryOf },
+]
+
+export function nameOfProgram({ name }: ProgramInfo): string {
+  return name ?? '(unnamed)'
+}
+
+/** Leaves out healthy unnamed nodes of task modules, which the list of nodes already shows. */
+export function ownProgramsOf({
+  programs = [],
+  agents,
+}: Pick<ClusterStatus, 'programs' | 'agents'>): readonly ProgramInfo[] {
+  const hasService = agents.some(({ program, runsService }) => program === undefined && runsService)
+  return programs.filter(({ name, problem }) => name !== null || hasService || problem !== undefined)
+}
+
+/** The lines for `status`. */
+export function describePrograms(programs: readonly ProgramInfo[]): readonly (Shown | string)[] {
+  return programs.flatMap(program => {
+    const { name, target, ready, desired, restarts, cpu, problem } = program
+    const parts = [
+      `program  ${nameOfProgram(program)}`,
+      `${ready} of ${desired} ready`,
+      count(restarts, 'restart'),
+      ...(cpu === undefined ? [] : [memoryOf(program), `${cpuOf(program)} CPU`]),
+      ...(name === null || target === null
+        ? []
+        : [`target ${[...new Set([target.min, target.max])].join(' to ')}`]),
+    ]
+    return [parts.join('  '), ...(problem === undefined ? [] : [paint(`    ${problem}`, 'bad')])]
+  })
+}
+
+/** The lines for `top`. */
+export function programTable(
+  programs: readonly ProgramInfo[],
+  maxWidth: number = Infinity,
+): readonly Shown[] {
+  const failing = programs.filter(({ problem }) => problem !== undefined)
+  return [
+    formatTable(COLUMNS, programs, { maxWidth }),
+    ...failing.map(each => paint(`${nameOfProgram(each)}: ${each.problem}`, 'bad')),
+  ]
+}
+
+function cpuOf({ cpu }: ProgramInfo): string {
+  return cpu === undefined ? '' : `${Math.round(cpu * 100)} %`
+}
+
+function memoryOf({ memoryBytes }: ProgramInfo): string {
+  return memoryBytes === undefined ? '' : `${Math.round(memoryBytes / 2 ** 20)} MB`
+}

@@ -1,0 +1,82 @@
+import type { ClusterView } from '@conclave/gateway'
+import type { JSX } from 'preact'
+import { Failure } from '../frame/failure.tsx'
+import { binaryBytes, count, number } from '../frame/format.ts'
+import { url } from '../live/url.ts'
+import { useAction } from '../live/use-action.ts'
+import { Target } from './target.tsx'
+
+type Program = NonNullable<ClusterView['programs']>[number]
+
+/** The picture of the nodes shows the others. */
+export function ownPrograms({ programs = [] }: ClusterView): readonly Program[] {
+  return programs.filter(({ isPlainNodes }) => !isPlainNodes)
+}
+
+export function programName({ name }: Program): string {
+  return name ?? 'unnamed'
+}
+
+/** Draws each program's copies on their hosts. */
+export function Programs({ view }: { readonly view: ClusterView }): JSX.Element | null {
+  const programs = ownPrograms(view)
+  if (programs.length === 0) return null
+  return (
+    <div class="programs">
+      {programs.map(program => (
+        <ProgramPicture key={program.name ?? ''} {...program} />
+      ))}
+    </div>
+  )
+}
+
+function ProgramPicture(program: Program): JSX.Element {
+  const { name, target, ready, desired, restarts, memoryBytes, cpu = 0, copies, lastFailure } = program
+  const { isBusy, failure, act } = useAction()
+  return (
+    <section aria-label={`Program ${programName(program)}`}>
+      <div class="section-head">
+        <h2>{name ?? 'Your program'}</h2>
+        <span class="note">
+          {number(ready)} of {number(desired)} ready, {count(restarts, 'restart')}
+          {memoryBytes !== undefined && `, ${binaryBytes(memoryBytes)}, ${Math.round(100 * cpu)} % CPU`}
+        </span>
+      </div>
+      <div class="program-hosts">
+        {[...Map.groupBy(copies, ({ host }) => host)].map(([host, own]) => (
+          <div key={host}>
+            <b>{host}</b>
+            <ul>
+              {own.map(({ name: copy, place, state, isLeading }, index) => (
+                <li key={index} data-state={isLeading ? 'leads' : state} title={copy}>
+                  <span>{place}</span> {isLeading ? 'leads' : state}
+                </li>
+              ))}
+            </ul>
+          </div>
+        ))}
+        {copies.length === 0 && <div class="note">No copy runs.</div>}
+      </div>
+      {lastFailure !== undefined && <p class="note">Last failure: {lastFailure}</p>}
+      {name !== null && (
+        <Target
+          key={JSON.stringify(target ?? desired)}
+          path={url`/programs/${name}/target`}
+          noun="copies"
+          target={target}
+          present={desired}
+        >
+          <button
+            type="button"
+            class="btn small"
+            disabled={isBusy}
+            onClick={() => act('POST', url`/programs/${name}/restart`)}
+          >
+            {isBusy ? 'Restarting…' : 'Restart'}
+          </button>
+        </Target>
+      )}
+      <Failure reason={failure} />
+    </section>
+  )
+}

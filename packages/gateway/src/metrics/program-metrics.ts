@@ -1,0 +1,40 @@
+import type { Program } from '../contract/programs.ts'
+import { boundedLabel } from './bounded-label.ts'
+import type { Metric, Sample } from './exposition.ts'
+import { counter, gauge, sumBy } from './samples.ts'
+
+const MAX_PROGRAMS = 100
+/** No program can have this name. */
+const UNNAMED = '(unnamed)'
+
+export function programMetrics(programs: readonly Program[] = []): readonly Metric[] {
+  const rows = programs.map(each => ({
+    ...each,
+    name: each.name ?? UNNAMED,
+    failing: Number(each.problem !== undefined),
+  }))
+  const labelOf = boundedLabel(
+    rows.map(({ name }) => name),
+    MAX_PROGRAMS,
+  )
+  const each = (
+    field: 'desired' | 'ready' | 'failing' | 'restarts' | 'failures' | 'memoryBytes' | 'cpu',
+  ): Sample[] =>
+    sumBy(
+      rows.filter(row => row[field] !== undefined),
+      row => [{ program: labelOf(row.name) }, row[field]!],
+    )
+  return [
+    gauge('conclave_program_desired_copies', 'Copies that should run.', each('desired')),
+    gauge('conclave_program_ready_copies', 'Copies that are up and healthy.', each('ready')),
+    gauge('conclave_program_failing', '1 during a crash loop or a lasting shortfall.', each('failing')),
+    counter(
+      'conclave_program_restarts_total',
+      'Copies that were replaced, for any reason.',
+      each('restarts'),
+    ),
+    counter('conclave_program_failures_total', 'Copies that have failed.', each('failures')),
+    gauge('conclave_program_memory_bytes', 'Resident memory of all copies.', each('memoryBytes')),
+    gauge('conclave_program_cpu_cores', 'Processor time of all copies per second.', each('cpu')),
+  ]
+}

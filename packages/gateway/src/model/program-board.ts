@@ -1,0 +1,41 @@
+import type { ClusterStatus } from '@conclave/cluster'
+import type { ProgramView } from '../contract/programs.ts'
+
+/** Every client gets the whole list after each change. */
+const MAX_EVENTS = 50
+
+/** Keeps the programs of the latest status, and derives their history from the changes. */
+export class ProgramBoard {
+  views: ProgramView[] = []
+  /** The copies that were up in the last status. */
+  #upCopies: ReadonlySet<string> | undefined
+
+  onStatus({ programs = [], agents }: ClusterStatus, atMs: number): void {
+    const upCopies = new Set<string>()
+    this.views = programs.map(program => {
+      const own = agents.filter(agent => (agent.program ?? null) === program.name)
+      const isPlainNodes = program.name === null && !own.some(({ runsService }) => runsService)
+      if (isPlainNodes) return { ...program, isPlainNodes, copies: [], events: [] }
+      const copies = own.flatMap(({ host, copies = [] }) => copies.map(copy => ({ ...copy, host })))
+      const up = copies.filter(({ state }) => state === 'up').map(({ host, pid }) => `${host} ${pid}`)
+      for (const key of up) upCopies.add(key)
+      const last = this.views.find(({ name }) => name === program.name)
+      const events = [...(last?.events ?? [])]
+      if (last !== undefined && program.failures > last.failures) events.push({ atMs, kind: 'failed' })
+      if (up.some(key => this.#upCopies?.has(key) === false)) events.push({ atMs, kind: 'ready' })
+      return {
+        ...program,
+        isPlainNodes,
+        copies: copies.map(({ name, place, state, host, leads }) => ({
+          name,
+          place,
+          state,
+          host,
+          isLeading: leads !== undefined,
+        })),
+        events: events.slice(-MAX_EVENTS),
+      }
+    })
+    this.#upCopies = upCopies
+  }
+}
