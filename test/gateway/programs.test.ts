@@ -5,7 +5,7 @@ import { useScenes } from '../cluster/agent/scene.ts'
 import { conclave as run } from '../hub/support/command.ts'
 import { hubScene } from '../hub/support/scene.ts'
 import { launchBrowser } from './open-dashboard.ts'
-import { takePicture } from './page-checks.ts'
+import { brokenRules, PHONE, takePicture, tooWide } from './page-checks.ts'
 
 const open = useScenes()
 
@@ -83,5 +83,8 @@ test(
     await page.getByRole('region', { name: 'Troubles' }).getByText('exit code 3').waitFor()
     expect(await page.locator('.timeline .mark-dead').count()).toBeGreaterThan(0)
     await takePicture(page, 'programs')
+    expect(await brokenRules(page)).toEqual([])
+    await page.setViewportSize(PHONE)
+    await eventually(async () => expect(await tooWide(page)).toEqual([]))
   },
 )

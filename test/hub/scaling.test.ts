@@ -10,7 +10,7 @@ import { hubScene } from './support/scene.ts'
 
 const WORKER = fileURLToPath(new URL('./support/two-connections.mjs', import.meta.url))
 
-test("scaling - the guide's request of KEDA reads the usable slots with a token for figures, and no worker", async () => {
+test("scaling - the guide's request of KEDA reads the demand with a token for figures", async () => {
   await using scene = await hubScene({ dashboard: { port: 0 } })
   const { password } = new URL(await scene.hub.addSecret({ name: 'keda', scope: 'figures' }))
   const get = (path: string): Promise<Response> =>
@@ -21,7 +21,7 @@ test("scaling - the guide's request of KEDA reads the usable slots with a token 
   )!
   // The dashboard learns of a new secret a moment later.
   await eventually(async () => (await get(path!)).status !== 401)
-  expect(await read(path!)).toEqual({ [field!]: 0, queues: { mails: 0 } })
+  expect(await read(path!)).toEqual({ [field!]: 0, queues: { mails: 0 }, unknown: ['mails'] })
 
   const cluster = await scene.connect()
   await cluster
@@ -32,13 +32,24 @@ test("scaling - the guide's request of KEDA reads the usable slots with a token 
   await cluster.submit('send', [1], { delayMs: 3_600_000 })
   await eventually(async () => (await read('/api/v1/usable-slots')).total === 7)
   expect(await read('/api/v1/usable-slots')).toEqual({ total: 7, jobs: 4, queues: { mails: 2, sms: 1 } })
-  expect((await read(path!))[field!]).toBe(2)
+  expect((await read(path!))[field!]).toBe(1)
   expect((await get('/api/v1/usable-slots?queues=')).status).toBe(400)
   expect((await (await get('/api/v1/metrics')).text()).match(/^\w+_usable_slots.*/gm)).toEqual([
     'conclave_jobs_usable_slots 4',
     'conclave_queue_usable_slots{queue="mails"} 2',
     'conclave_queue_usable_slots{queue="sms"} 1',
   ])
+  expect(await read('/api/v1/demand')).toEqual({ total: 3, jobs: 1, queues: { mails: 1, sms: 1 } })
+  await cluster.queue('mails').work({ send: () => new Promise(() => {}) })
+  await eventually(async () =>
+    expect(await read('/api/v1/demand')).toEqual({ total: 7, jobs: 4, queues: { mails: 2, sms: 1 } }),
+  )
+  await cluster.queue('__proto__').add('send', 1)
+  await eventually(async () =>
+    expect(await (await get('/api/v1/usable-slots?queues=__proto__/a,b')).text()).toBe(
+      '{"total":1,"queues":{"__proto__":1,"a,b":0},"unknown":["a,b"]}',
+    ),
+  )
 })
 
 test('scaling - the copies of a program with two connections start from zero, and a shrink waits for their tasks', async () => {

@@ -23,7 +23,7 @@ spec:
     - type: metrics-api
       authenticationRef: { name: {{ .Release.Name }}-figures }
       metadata:
-        url: {{ printf "http://%s-hub.%s.svc:7001/api/v1/usable-slots%s" .Release.Name .Release.Namespace $query | quote }}
+        url: {{ printf "http://%s-hub.%s.svc:7001/api/v1/demand%s" .Release.Name .Release.Namespace $query | quote }}
         authMode: bearer
         valueLocation: total
         targetValue: {{ required "Name the concurrency of one pod: --set autoscaling.slots=NUMBER" $own.slots | int | quote }}
@@ -47,15 +47,11 @@ spec:
         threshold: {{ $slots | quote }}
         # Without a leader there is no result, and the number of nodes stays.
         ignoreNullValues: "false"
-        # More nodes do not help tasks that no node can run. The last term stands for the leader, which leaves the work to others.
+        # The last term stands for the leader, which leaves the work to others.
         query: >-
-          (sum(clamp_min(
-          max by (queue) (conclave_queue_usable_slots{ {{- $job -}} })
-          - (sum by (queue) (max by (queue, task) (conclave_queue_tasks{ {{- $job }}, state="waiting"}
-          and on (queue, task) conclave_queue_stalled{ {{- $job -}} } > 0))
-          or 0 * max by (queue) (conclave_queue_usable_slots{ {{- $job -}} })), 0))
+          (sum(max by (queue) (conclave_queue_demand_slots{ {{- $job -}} }))
           or 0 * max(conclave_queues_up{ {{- $job -}} } == 1))
-          + max(conclave_jobs_usable_slots{ {{- $job -}} })
+          + max(conclave_jobs_demand_slots{ {{- $job -}} })
           + {{ $slots }}
 {{- end }}
 {{- end }}

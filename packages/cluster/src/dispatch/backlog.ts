@@ -194,6 +194,8 @@ export interface Backlog extends Supply {
    * backlogs of a queue lack this method, because the queue counts them together.
    */
   usableSlots?(nowMs: number): number
+  /** Like `usableSlots`, with the corrections of `pacedDemand`. */
+  demand?(nowMs: number): number
   progress(): { readonly pending: number; readonly recorded: number; readonly failed: number }
   validate(isInFlight: (index: number) => boolean): void
 }

@@ -11,6 +11,7 @@ import type {
 import { EvenPlacement } from '../dispatch/assignment/even-placement.ts'
 import type { BacklogWriter, Confirmation } from '../dispatch/group-commit.ts'
 import { RateLimiter, type PastStarts } from '../dispatch/rate-limiter.ts'
+import { pacedDemand } from '../dispatch/slot-demand.ts'
 import type { Begun, RecordedResult } from '../base/znodes/segment.ts'
 import { isInterrupted, type AttemptResult } from '../base/tasks/outcome.ts'
 import { hasOneAttempt, workerLostError, type Loss } from '../base/tasks/retry-rules.ts'
@@ -79,6 +80,7 @@ export class JobBacklog implements Backlog, BacklogWriter<JobWrite> {
   readonly #options: JobOptions
   readonly #gathered = new GatheredResults()
   readonly #retries: RetryQueue
+  #timedResults = 0
   readonly #limiter: RateLimiter | undefined
   readonly #maxAssigned: number
   readonly #startsAtMs: number
@@ -196,6 +198,10 @@ export class JobBacklog implements Backlog, BacklogWriter<JobWrite> {
   }
 
   readyCount(nowMs: number): number {
+    return Math.min(this.#dueCount(nowMs), this.#limiter?.availableAt(nowMs) ?? Infinity)
+  }
+
+  #dueCount(nowMs: number): number {
     const { states } = this
     if (this.#state !== 'open' || this.#givenUp !== undefined || nowMs < this.#startsAtMs) return 0
     if (states.unassigned === 0 || this.#isLimitReserved) return 0
@@ -203,13 +209,23 @@ export class JobBacklog implements Backlog, BacklogWriter<JobWrite> {
     return Math.min(
       (isThrottled ? 0 : states.count(TaskState.pending)) + (this.suspect === undefined ? 0 : 1),
       this.#maxAssigned - states.count(TaskState.assigned),
-      this.#limiter?.availableAt(nowMs) ?? Infinity,
     )
   }
 
   usableSlots(nowMs: number): number {
     if (this.#isCancelled) return 0
     return this.states.count(TaskState.assigned) + Math.max(0, this.readyCount(nowMs))
+  }
+
+  demand(nowMs: number): number {
+    if (this.#isCancelled) return 0
+    return pacedDemand(this.#limiter?.limit, {
+      assigned: this.states.count(TaskState.assigned),
+      due: Math.max(0, this.#dueCount(nowMs)),
+      allowed: Math.max(0, this.readyCount(nowMs)),
+      runMs: this.averageRunMs,
+      results: this.#timedResults,
+    })
   }
 
   next(): number | undefined {
@@ -271,7 +287,10 @@ export class JobBacklog implements Backlog, BacklogWriter<JobWrite> {
   settle(result: AttemptResult, from: Reporter, nowMs: number): 'keep' | 'hold' | 'release' {
     const { index, attempt, end, runMs, json } = result
     const { workerId, codeVersion } = from
-    if (end !== 'returned') this.averageRunMs += (runMs - this.averageRunMs) * AVERAGE_WEIGHT
+    if (end !== 'returned') {
+      this.averageRunMs += (runMs - this.averageRunMs) * AVERAGE_WEIGHT
+      this.#timedResults++
+    }
     if (end !== 'returned')
       this.averageResultChars += (json.length - this.averageResultChars) * AVERAGE_WEIGHT
     // Another result waits to be written, and this worker may have the only copy.

@@ -1,4 +1,6 @@
 import { expect, test } from 'vitest'
+import { GROW_AFTER_MS } from '../../src/dispatch/slot-demand.ts'
+import { RECENT_WORK_MS } from '../../src/queues/admin/inspection.ts'
 import { MAX_COUNTED_KEYS } from '../../src/queues/admin/usable-slots.ts'
 import type { QueueChanges } from '../../src/queues/model/queue-settings.ts'
 import type { TaskPlacing } from '../../src/base/tasks/step-request.ts'
@@ -118,3 +120,15 @@ test(
     expect(Math.abs(slotsOf(scene) - count)).toBeLessThan(count / 100)
   },
 )
+
+test('demand - ignores a brief burst, and remembers recent work', () => {
+  const { machine, clock, add, start } = bareMachine()
+  const after = (ms: number): number | undefined => {
+    clock.nowMs += ms
+    return machine.inspection.stats('q', () => undefined)[0]!.demand
+  }
+  const tasks = add([0, 0, 0])
+  expect([after(GROW_AFTER_MS - 1), after(1)]).toEqual([1, 3])
+  for (const _ of tasks) start()!()
+  expect([after(RECENT_WORK_MS - 1), after(1)]).toEqual([1, 0])
+})

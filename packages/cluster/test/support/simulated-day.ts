@@ -5,6 +5,8 @@ import { FleetMachine, type FleetEvent } from '../../src/operations/fleet/fleet-
 import { neededNodes } from '../../src/operations/fleet/needed-nodes.ts'
 import type { FrameItem } from '../../src/queues/model/messages.ts'
 import type { FleetTarget } from '../../src/base/znodes/fleet-records.ts'
+import type { QueueChanges } from '../../src/queues/model/queue-settings.ts'
+import { SimulatedKeda } from './simulated-keda.ts'
 import { bareMachine, KIND } from './queues/bare-machine.ts'
 
 export const SLOTS = 4
@@ -29,9 +31,16 @@ interface Node {
 export interface Period {
   readonly seconds: number
   readonly taskSeconds: number
+  readonly limits?: QueueChanges
   readonly isPaused?: boolean
   /** The tasks that arrive in this second of the period. */
   readonly adds?: (second: number, random: () => number) => readonly FrameItem[]
+}
+
+interface Setup {
+  readonly slots?: number
+  /** KEDA follows this metric, in the place of `conclave scale`. */
+  readonly keda?: 'demand' | 'usableSlots' | undefined
 }
 
 /** Joins the real queues, their figure, and the fleet's decisions, in steps of a second. The agent and the workers are simulated. */
@@ -40,18 +49,26 @@ export class SimulatedDay {
   readonly #queues = bareMachine()
   readonly #fleet = new FleetMachine()
   readonly #random = seededRandom(1)
+  readonly #slots: number
+  readonly #keda: SimulatedKeda
+  readonly #metric: Setup['keda']
   readonly #maxSlots: number
   /** By place. */
   readonly #nodes: Node[] = []
   /** When each task was added. They begin in this order. */
   readonly #addedAt: number[] = []
+  /** The tasks of pods that finish them within their grace period. */
+  #terminating: Node['running'] = []
   #begun = 0
   #retiring: ReadonlySet<string> = new Set()
   #planned = 0
   #now = 0
 
-  constructor(target: FleetTarget) {
-    this.#maxSlots = target.max * SLOTS
+  constructor(target: FleetTarget, { slots = SLOTS, keda }: Setup = {}) {
+    this.#slots = slots
+    this.#keda = new SimulatedKeda(target, slots)
+    this.#metric = keda
+    this.#maxSlots = target.max * this.#slots
     this.#step({ type: 'settings', settings: { target, drained: [] } })
   }
 
@@ -60,13 +77,14 @@ export class SimulatedDay {
   }
 
   /** `ideal`: the slot-seconds of the tasks themselves. `wait`: the longest from an add to its start. `lag`: the longest time in which tasks lacked a slot below the maximum. */
-  play({ seconds, taskSeconds, isPaused = false, adds }: Period) {
+  play({ seconds, taskSeconds, isPaused = false, adds, limits }: Period) {
     const sums = { used: 0, ideal: 0, wait: 0, lag: 0, changes: 0, mostNodes: 0 }
-    this.#queues.configure({ isPaused })
+    this.#queues.configure({ isPaused, ...limits })
     for (let second = 0, lag = 0; second < seconds; second++) {
       const before = this.#planned
       this.#now++
       this.#queues.clock.nowMs += 1_000
+      if (limits !== undefined) this.#queues.machine.advance(() => new Map())
       const items = adds?.(second, () => this.#random.float()) ?? []
       if (items.length > 0) this.#queues.add(items)
       this.#addedAt.push(...items.map(() => this.#now))
@@ -77,7 +95,7 @@ export class SimulatedDay {
       this.#followPlan()
       const running = this.#nodes.reduce((sum, node) => sum + node.running.length, 0)
       lag = running < Math.min(usable, this.#maxSlots) ? lag + 1 : 0
-      sums.used += this.#nodes.length * SLOTS
+      sums.used += this.#nodes.length * this.#slots
       sums.ideal += running
       sums.lag = Math.max(sums.lag, lag)
       sums.changes += Number(this.#planned !== before)
@@ -92,24 +110,32 @@ export class SimulatedDay {
 
   /** Returns how many tasks have begun. */
   #work(taskSeconds: number, isPaused: boolean): number {
+    this.#terminating = this.#terminating.filter(({ endsAt, end }) => endsAt > this.#now || end())
     for (const node of this.#nodes)
       node.running = node.running.filter(({ endsAt, end }) => endsAt > this.#now || end())
     const able = isPaused ? [] : this.#up.filter(({ name }) => !this.#retiring.has(name))
     for (let begun = 0; ; begun++) {
       // The highest place is the worst choice for a shrink.
-      const node = able.findLast(({ running }) => running.length < SLOTS)
+      const node = able.findLast(({ running }) => running.length < this.#slots)
+      if (this.#queues.backlogs[0]?.readyCount() === 0) return begun
       const end = node && this.#queues.start()
       if (end === undefined) return begun
-      node!.running.push({ endsAt: this.#now + taskSeconds, end })
+      node!.running.push({ endsAt: this.#now + taskSeconds, end: () => end({ runMs: 1_000 * taskSeconds }) })
     }
   }
 
   #sample(): number {
     const { ledger, machine } = this.#queues
-    const usable = machine.inspection.usableSlots(Array.from(ledger.catalogue.kinds.values(), ({ id }) => id))
+    if (this.#metric !== undefined) {
+      const stats = machine.inspection.stats('q', () => undefined)[0]!
+      this.#planned = this.#keda.step(this.#now, stats[this.#metric]!)
+      this.#terminating.push(...this.#nodes.splice(this.#planned).flatMap(({ running }) => running))
+      return stats.usableSlots!
+    }
+    const demand = machine.inspection.demand(Array.from(ledger.catalogue.kinds.values(), ({ id }) => id))
     const up = this.#up
     const copies = up.map(({ name }, place) => ({ name, place, state: 'up' as const, isNode: true }))
-    const work = { workers: up.map(({ load }) => load), backlogs: [SPEC], usableSlots: () => usable }
+    const work = { workers: up.map(({ load }) => load), backlogs: [SPEC], demand: () => demand }
     this.#step({
       type: 'agents',
       agents: [{ agentId: 'a', host: 'a', capacity: 1, nodes: up.length, copies }],
@@ -119,14 +145,14 @@ export class SimulatedDay {
       needed: neededNodes(work, new Map(up.map(({ name }) => [name, name]))),
       occupied: new Set(up.flatMap(({ name, running }) => (running.length > 0 ? name : []))),
     })
-    return usable
+    return demand
   }
 
   #followPlan(): void {
     for (const { running } of this.#nodes.splice(this.#planned)) this.abortedTasks += running.length
     while (this.#nodes.length < this.#planned) {
       const name = `node-${this.#now}-${this.#nodes.length}`
-      const worker = { workerId: name, incarnation: name, slots: SLOTS, labels: [], isSelf: false }
+      const worker = { workerId: name, incarnation: name, slots: this.#slots, labels: [], isSelf: false }
       const load = new WorkerLoad({ ...worker, tasks: [KIND.task] })
       this.#nodes.push({ name, upAt: this.#now + START_SECONDS, load, running: [] })
     }

@@ -133,6 +133,9 @@ export const QueueDetails = z
     usableSlots: Count.optional().describe(
       'Its running tasks, plus those that lack only a slot. Absent under a leader before 0.6.0.',
     ),
+    demand: Count.optional().describe(
+      'The slots that an autoscaler should provide. Absent under a leader before 0.7.0.',
+    ),
     waits: Waits.describe(
       'What holds its tasks back, besides busy slots and their own delays. It names up to ten keys for each reason.',
     ),
@@ -153,11 +156,15 @@ export const QueueDetails = z
   .meta({ id: 'Queue' })
 export type QueueDetails = z.infer<typeof QueueDetails>
 
-/** The running tasks, plus those that lack only a slot. */
+/** The usable slots, or the demand. */
 export const UsableSlots = z.object({
   total: Count.describe('The sum of `jobs` and `queues`.'),
   jobs: Count.optional().describe('For all jobs together. Absent if the request names queues.'),
   queues: z.record(z.string(), Count).describe('By the name of the queue.'),
+  unknown: z
+    .array(z.string())
+    .optional()
+    .describe('The requested queues that nobody has used. They count 0.'),
 })
 
 /** The answer to retrying or discarding all dead letters. */

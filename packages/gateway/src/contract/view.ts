@@ -251,6 +251,9 @@ export const Figures = z
     tasksPerSecond: z.number(),
     medianRunMs: z.number().nullable().describe('Of the tasks that ended in the last seconds.'),
     queuedTasks: Count.describe('Tasks of jobs without a result that no thread runs.'),
+    jobDemand: Count.optional().describe(
+      'From the leader: the slots that an autoscaler should provide for all jobs.',
+    ),
     usableJobSlots: Count.optional().describe(
       'The running tasks of all jobs, plus those that lack only a slot. Absent without a leader of 0.6.0 or later.',
     ),

@@ -270,6 +270,7 @@ export function reduceEvent(name: 'view' | 'figures', data: unknown): unknown {
 /** The paths that such a token may read. `asAnswered`: the route makes its own `Response`, and reduces it itself. */
 export const FIGURE_VIEWS: ReadonlyMap<string, View | 'asAnswered'> = new Map<string, View | 'asAnswered'>([
   ['/cluster', clusterView],
+  ['/demand', 'asAnswered'],
   ['/events', 'asAnswered'],
   ['/figures', figures],
   ['/fleet', only<Fleet>(['target', 'drained'], { agents: AGENT })],
@@ -289,5 +290,5 @@ export const FIGURE_VIEWS: ReadonlyMap<string, View | 'asAnswered'> = new Map<st
   ['/schedules', schedule],
   ['/servers', numbersAnd<Servers>([], { servers: server })],
   ['/tasks/{id}', task],
-  ['/usable-slots', numbers],
+  ['/usable-slots', 'asAnswered'],
 ])

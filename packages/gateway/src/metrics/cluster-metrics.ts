@@ -19,6 +19,7 @@ export function clusterMetrics(view: ClusterView, figures: Figures): readonly Me
     { kind },
     view.troubles?.find(each => each.kind === kind)?.count ?? 0,
   ])
+  const { jobDemand = figures.usableJobSlots } = figures
   return [
     gauge('conclave_troubles', 'Things that need attention.', troubles),
     ...nodeMetrics(view, figures),
@@ -31,6 +32,11 @@ export function clusterMetrics(view: ClusterView, figures: Figures): readonly Me
       'conclave_jobs_usable_slots',
       'Tasks of all jobs that run, or lack only a slot.',
       figures.usableJobSlots === undefined ? [] : [[{}, figures.usableJobSlots]],
+    ),
+    gauge(
+      'conclave_jobs_demand_slots',
+      'Slots that an autoscaler should provide for all jobs.',
+      jobDemand === undefined ? [] : [[{}, jobDemand]],
     ),
   ]
 }

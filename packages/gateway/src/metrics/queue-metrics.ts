@@ -50,6 +50,13 @@ export function queueMetrics(queues: readonly QueueStats[] | undefined): readonl
         ? []
         : perQueue(({ usableSlots }) => usableSlots!),
     ),
+    gauge(
+      'conclave_queue_demand_slots',
+      'Slots that an autoscaler should provide.',
+      queues.some(({ usableSlots }) => usableSlots === undefined)
+        ? []
+        : perQueue(({ demand, usableSlots }) => demand ?? usableSlots!),
+    ),
     ...taskMetrics(seriesOf(queues, queueOf)),
   ]
 }

@@ -283,6 +283,7 @@ export class ClusterModel {
       tasksPerSecond: this.#sum(node => node.tasksPerSecond),
       medianRunMs: runTimes[runTimes.length >> 1] ?? null,
       queuedTasks: this.#jobs.pendingTasks + this.#sum(({ report }) => report.queuedTasks),
+      jobDemand: this.#inOffice()?.report.jobDemand,
       usableJobSlots: this.#inOffice()?.report.usableJobSlots,
     }
   }

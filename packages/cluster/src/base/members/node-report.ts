@@ -91,6 +91,8 @@ export interface NodeReport {
   readonly omittedJobs?: number | undefined
   /** Only from the leader, from 0.6.0: the running tasks of all jobs, plus those that lack only a slot. */
   readonly usableJobSlots?: number | undefined
+  /** Only from the leader, from 0.7.0: the slots that an autoscaler should provide for all jobs. */
+  readonly jobDemand?: number | undefined
   /** Only from the leader: the workers that fail tasks which succeed elsewhere. They get only probes. */
   readonly sickWorkers: readonly string[]
   /** Only from the leader, beside a node of 0.3.0 or after `conclave downgrade`: why such a node could not serve the queues. */
@@ -113,6 +115,7 @@ export type RoleReport = Pick<
   | 'jobs'
   | 'omittedJobs'
   | 'usableJobSlots'
+  | 'jobDemand'
   | 'sickWorkers'
   | 'stored'
   | 'downgradeObstacles'

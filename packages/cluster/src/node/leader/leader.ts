@@ -3,11 +3,12 @@ import type { ServiceInstance } from '@conclave/discovery'
 import type { DeathWatch } from '../../base/death/death-watch.ts'
 import { ModuleClaimWriter } from '../../dispatch/module-claim-writer.ts'
 import { Dispatcher } from '../../dispatch/dispatcher.ts'
+import { isEquippedFor } from '../../dispatch/slot-demand.ts'
 import type { LeaseMemory } from '../../dispatch/leases/lease-machine.ts'
 import { Leases } from '../../dispatch/leases/leases.ts'
 import { Fleet } from '../../operations/fleet/fleet.ts'
 import type { HandOver } from '../../operations/fleet/hand-overs.ts'
-import type { FleetWork } from '../../operations/fleet/needed-nodes.ts'
+import { jobDemandOf, type FleetWork } from '../../operations/fleet/needed-nodes.ts'
 import { JobKeeper } from '../../jobs/job-keeper.ts'
 import type { JobWrite } from '../../jobs/job-write.ts'
 import { nodeIdOf } from '../../base/link/messages.ts'
@@ -102,6 +103,7 @@ export class Leader {
         seatTimeoutMs: options.seatTimeoutMs,
         stopped: attempt => dispatcher.stopped(attempt),
         foresee: (backlogId, tickets) => dispatcher.foresee(backlogId, tickets),
+        hasWorkerFor: spec => dispatcher.holdings.workers.some(worker => isEquippedFor(worker, spec)),
         stalls: () =>
           new Map(dispatcher.inspect('ready').backlogs.map(({ backlogId, stalled }) => [backlogId, stalled])),
         tellAttempt: ({ workerId, backlogId, ticket, entries }) =>
@@ -220,7 +222,7 @@ export class Leader {
   /** What the node's reports say about its term. */
   report(): Pick<
     NodeReport,
-    'jobs' | 'omittedJobs' | 'usableJobSlots' | 'sickWorkers' | 'stored' | 'downgradeObstacles'
+    'jobs' | 'omittedJobs' | 'usableJobSlots' | 'jobDemand' | 'sickWorkers' | 'stored' | 'downgradeObstacles'
   > {
     const { backlogs, sickWorkers } = this.#dispatcher.inspect()
     const jobs = backlogs.flatMap(({ backlogId, queue, ...progress }) =>
@@ -234,6 +236,7 @@ export class Leader {
         (sum, backlog) => sum + (backlog.usableSlots?.(nowMs) ?? 0),
         0,
       ),
+      jobDemand: jobDemandOf(this.#work()),
       sickWorkers: [...new Set(sickWorkers.map(nodeIdOf))],
       downgradeObstacles: this.queues?.machine.wayBack.obstacles,
       stored: this.queues && storeContentsOf(this.queues.ledger),
@@ -246,9 +249,9 @@ export class Leader {
     return {
       workers,
       backlogs: backlogs.map(({ spec }) => spec),
-      usableSlots: specs =>
-        byId.get(specs[0]!.id)!.usableSlots?.(this.#clock.nowMs()) ??
-        this.queues?.machine.inspection.usableSlots(specs.map(({ id }) => id)) ??
+      demand: specs =>
+        byId.get(specs[0]!.id)!.demand?.(this.#clock.nowMs()) ??
+        this.queues?.machine.inspection.demand(specs.map(({ id }) => id)) ??
         0,
     }
   }

@@ -1,12 +1,13 @@
 import type { BacklogSpec } from '../../dispatch/backlog.ts'
+import { isEquippedFor } from '../../dispatch/slot-demand.ts'
 import type { WorkerLoad } from '../../dispatch/worker-load.ts'
 
 /** What the leader knows about the work and the workers. */
 export interface FleetWork {
   readonly workers: readonly WorkerLoad[]
   readonly backlogs: readonly BacklogSpec[]
-  /** The slots that a job, or some backlogs of one queue, could use now. */
-  usableSlots(backlogs: readonly BacklogSpec[]): number
+  /** The slots that a job, or some backlogs of one queue, should get. See `slot-demand.ts`. */
+  demand(backlogs: readonly BacklogSpec[]): number
 }
 
 /** Workers that can run the same tasks. */
@@ -29,7 +30,7 @@ const EPSILON = 1e-9
  * a running node shows which tasks the fleet has.
  */
 export function neededNodes(
-  { workers, backlogs, usableSlots }: FleetWork,
+  { workers, backlogs, demand }: FleetWork,
   fleet: ReadonlyMap<string, string>,
   wakesFor: (spec: BacklogSpec) => boolean = () => true,
 ): number {
@@ -38,7 +39,7 @@ export function neededNodes(
   const groups = groupsOf(linked, fleet)
   let [hasWork, isShared] = [false, false]
   for (const { able, specs } of partsOf(backlogs, groups)) {
-    let left = usableSlots(specs)
+    let left = demand(specs)
     for (const group of able.filter(({ isInFleet }) => !isInFleet)) {
       const taken = Math.min(left, group.slots)
       group.slots -= taken
@@ -79,13 +80,22 @@ function partsOf(
 ): Iterable<{ readonly able: readonly Group[]; readonly specs: readonly BacklogSpec[] }> {
   const parts = new Map<string, { readonly able: readonly Group[]; readonly specs: BacklogSpec[] }>()
   for (const spec of backlogs) {
-    // `canRun` would leave out a worker whose handler blocks the event loop.
-    const able = groups.filter(
-      ({ sample }) => sample.serves(spec.queue) && sample.knows(spec) && sample.hasLabels(spec.needs),
-    )
+    const able = groups.filter(({ sample }) => isEquippedFor(sample, spec))
     const name = `${able.map(({ number }) => number).join()} ${spec.queue ?? `/${spec.id}`}`
     if (!parts.has(name)) parts.set(name, { able, specs: [] })
     parts.get(name)!.specs.push(spec)
   }
   return parts.values()
+}
+
+/** The demand of all jobs. Those that no worker can run count as one slot, which starts the first worker. */
+export function jobDemandOf({ workers, backlogs, demand }: FleetWork): number {
+  let [slots, least] = [0, 0]
+  for (const spec of backlogs) {
+    const own = spec.queue === undefined ? demand([spec]) : 0
+    if (own === 0) continue
+    least = 1
+    if (workers.some(worker => isEquippedFor(worker, spec))) slots += own
+  }
+  return Math.max(least, slots)
 }

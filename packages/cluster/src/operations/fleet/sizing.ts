@@ -1,7 +1,6 @@
 import type { FleetTarget } from '../../base/znodes/fleet-records.ts'
+import { GROW_AFTER_MS } from '../../dispatch/slot-demand.ts'
 
-/** The fleet grows when the need for more nodes has lasted this long. The first node starts at once. */
-export const GROW_AFTER_MS = 2_000
 /** The fleet shrinks to the highest need of this period. */
 export const SHRINK_AFTER_MS = 60_000
 /** The last node stays this long, because the next task would wait for a start. */

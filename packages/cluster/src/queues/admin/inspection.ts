@@ -1,4 +1,6 @@
 import type { TaskId } from '../../base/tasks/task-id.ts'
+import type { Supply } from '../../dispatch/backlog.ts'
+import { GROW_AFTER_MS } from '../../dispatch/slot-demand.ts'
 import { decodeReference, isReference } from '../../storage/values/value-reference.ts'
 import type { KindEntry, QueueEntry, Totals } from '../ledger/catalogue/catalogue.ts'
 import { FIRST_ROW, NONE } from '../ledger/structures/columns.ts'
@@ -15,13 +17,16 @@ import { rememberedOn, shelvesOf, storedOf } from '../shelf/shelf-counts.ts'
 import { countsOf } from './search/row-source.ts'
 import { fullViewOf, STATES } from './search/task-views.ts'
 import { waitsOfQueue } from './search/waits.ts'
-import { usableSlotsOf } from './usable-slots.ts'
+import { demandOf, usableSlotsOf } from './usable-slots.ts'
 
 /** Finding the oldest tasks visits every row. With many rows, the result is cached for this long. */
 const AGES_MS = 1_000
 const MANY_ROWS = 10_000
+/** KEDA polls this often by default, and must not miss the short tasks in between. */
+export const RECENT_WORK_MS = 30_000
 
-type Timings = Pick<TaskNameStats, 'waitMs' | 'runMs'>
+type Timings = Pick<TaskNameStats, 'waitMs' | 'runMs'> &
+  Pick<Supply, 'spec' | 'averageRunMs'> & { readonly endedAtMs: number }
 type Counts = { -readonly [Name in Exclude<keyof TaskCounts, 'expired'>]: number }
 
 /** Answers the questions of people and monitors. */
@@ -54,6 +59,7 @@ export class Inspection {
       const expired = tasks.reduce((sum, task) => sum + (task.expired ?? 0), 0)
       const oldestWaitingMs = tasks.reduce((most, task) => Math.max(most, task.oldestWaitingMs), 0)
       const shelves = queue === undefined ? [] : [...shelvesOf(this.#state.ledger.shelves, queue)]
+      const ownKinds = [...(queue?.totals.values() ?? [])].flatMap(totals => byTotals.get(totals) ?? [])
       const stats = {
         name: each,
         ...counts,
@@ -63,10 +69,8 @@ export class Inspection {
         rememberedKeys: (queue?.rememberedKeys ?? 0) + rememberedOn(shelves).keys,
         ...(shelves.length > 0 && { stored: storedOf(shelves) }),
         waitingForRoom: (queue && roomless.get(queue)) ?? 0,
-        usableSlots: usableSlotsOf(
-          this.#state,
-          [...(queue?.totals.values() ?? [])].flatMap(totals => byTotals.get(totals) ?? []),
-        ),
+        usableSlots: usableSlotsOf(this.#state, ownKinds),
+        demand: this.#polledDemand(ownKinds, oldestWaitingMs < GROW_AFTER_MS ? counts.running : Infinity),
         settings: queue?.settings ?? DEFAULT_SETTINGS,
         tasks,
       }
@@ -75,13 +79,39 @@ export class Inspection {
     })
   }
 
-  /** The slots that these backlogs could use now. They must belong to one queue. */
-  usableSlots(backlogIds: readonly string[]): number {
-    const { catalogue } = this.#state.ledger
-    return usableSlotsOf(
-      this.#state,
-      backlogIds.flatMap(id => catalogue.findKind(id) ?? []),
-    )
+  /** The slots that these backlogs should get. They must belong to one queue. */
+  demand(backlogIds: readonly string[]): number {
+    return this.#demandOf(backlogIds.flatMap(id => this.#state.ledger.catalogue.findKind(id) ?? []))
+  }
+
+  /** Weights the run time of each kind by its open tasks. */
+  #demandOf(kinds: readonly KindEntry[]): number {
+    let [tasks, totalMs, results] = [0, 0, 0]
+    for (const kind of kinds) {
+      const { waiting, running } = countsOf(this.#state, kind)
+      const { averageRunMs, runMs } = this.#backlogs.get(kind)!
+      const weight = waiting + running
+      tasks += weight
+      totalMs += weight * averageRunMs
+      results += weight * runMs.counts.reduce((sum, count) => sum + count)
+    }
+    return tasks === 0
+      ? 0
+      : demandOf(this.#state, kinds, { runMs: totalMs / tasks, results: results / tasks })
+  }
+
+  /**
+   * The demand for an autoscaler that neither knows the workers nor samples each second. Recent tasks, and tasks that no worker
+   * can run, keep one slot. `maxSlots` cuts off a burst that may be over in a moment.
+   */
+  #polledDemand(kinds: readonly KindEntry[], maxSlots: number): number {
+    const { ports } = this.#state
+    const all = this.#demandOf(kinds)
+    if (all === 0)
+      return Number(kinds.some(kind => ports.now() - this.#backlogs.get(kind)!.endedAtMs < RECENT_WORK_MS))
+    const runnable = kinds.filter(kind => ports.hasWorkerFor?.(this.#backlogs.get(kind)!.spec) !== false)
+    const slots = runnable.length === kinds.length ? all : this.#demandOf(runnable)
+    return Math.max(1, Math.min(slots, maxSlots))
   }
 
   /** Finds a row, or an outcome that no fold has packed. `packed` is the outcome that the caller has read. */

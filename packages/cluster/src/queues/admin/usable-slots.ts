@@ -1,6 +1,7 @@
 // Counts the slots that a queue could use now. It only reads counters, keys and the summaries of shelves, and never visits tasks.
 
 import { RateLimiter } from '../../dispatch/rate-limiter.ts'
+import { pacedDemand, slotsAtRate, type PacedWork } from '../../dispatch/slot-demand.ts'
 import { WHOLE_QUEUE, type KindEntry, type QueueEntry } from '../ledger/catalogue/catalogue.ts'
 import { NONE } from '../ledger/structures/columns.ts'
 import { orderFingerprint } from '../ledger/catalogue/fingerprints.ts'
@@ -19,21 +20,47 @@ type Kinds = readonly KindEntry[]
 export function usableSlotsOf(state: State, kinds: Kinds): number {
   const queue = kinds[0]?.queue
   if (queue === undefined) return 0
-  const { tracks, reservedQueues } = state.ready
-  const assigned = sumOf(kinds, kind => {
-    const { phases } = tracks.get(kind)!
-    return phases[Phase.held]! + phases[Phase.running]!
-  })
-  const room = queue.settings.isPaused || reservedQueues.has(queue) ? 0 : roomOf(state, queue)
-  if (room === 0) return assigned
-  const { keyConcurrency, keyRateLimit } = queue.settings
-  const hasKeyLimits = (keyConcurrency ?? keyRateLimit) !== undefined
-  const due = hasKeyLimits ? withinKeyLimits(state, kinds) : withoutKeyLimits(state, kinds)
-  return assigned + Math.min(room, due < room ? due + firstsOnShelves(state, kinds) : due)
+  const room = isOpen(state, queue) ? roomOf(state, queue) : 0
+  return assignedOf(state, kinds) + dueWithin(room, state, kinds)
 }
 
-/** How many more tasks the limits and the hold of a key allow, or else those of the queue. */
-function roomOf({ ready: { turns }, ports }: State, queue: QueueEntry, key?: string): number {
+/** Like `usableSlotsOf`, but a rate limit counts with the slots that it keeps busy over time. */
+export function demandOf(state: State, kinds: Kinds, timing: Pick<PacedWork, 'runMs' | 'results'>): number {
+  const queue = kinds[0]?.queue
+  if (queue === undefined) return 0
+  const unpaced = isOpen(state, queue) ? roomOf(state, queue, undefined, Infinity) : 0
+  return pacedDemand(queue.settings.rateLimit, {
+    ...timing,
+    assigned: assignedOf(state, kinds),
+    due: dueWithin(unpaced, state, kinds, timing.runMs),
+    allowed: roomOf(state, queue),
+  })
+}
+
+function isOpen({ ready }: State, queue: QueueEntry): boolean {
+  return !queue.settings.isPaused && !ready.reservedQueues.has(queue)
+}
+
+function assignedOf({ ready }: State, kinds: Kinds): number {
+  return sumOf(kinds, kind => {
+    const { phases } = ready.tracks.get(kind)!
+    return phases[Phase.held]! + phases[Phase.running]!
+  })
+}
+
+function dueWithin(room: number, state: State, kinds: Kinds, runMs = 0): number {
+  if (room === 0) return 0
+  const { keyConcurrency, keyRateLimit } = kinds[0]!.queue.settings
+  const hasKeyLimits = (keyConcurrency ?? keyRateLimit) !== undefined
+  const due = hasKeyLimits ? withinKeyLimits(state, kinds, runMs) : withoutKeyLimits(state, kinds)
+  return Math.min(room, due < room ? due + firstsOnShelves(state, kinds) : due)
+}
+
+/**
+ * How many more tasks the limits and the hold of a key allow, or else those of the queue. With `runMs`, a rate limit also allows
+ * the slots that such tasks would fill over time. `Infinity` therefore lifts the rate limit.
+ */
+function roomOf({ ready: { turns }, ports }: State, queue: QueueEntry, key?: string, runMs = 0): number {
   const { settings, holds, starts } = queue
   const nowMs = ports.now()
   if (key === ALL_ORDER_KEYS) return Infinity
@@ -46,7 +73,8 @@ function roomOf({ ready: { turns }, ports }: State, queue: QueueEntry, key?: str
   const rate = limiter ?? new RateLimiter(limit, starts.of(key))
   if (limiter === undefined) rate.inherit(turns.inheritedAtMs)
   rate.limit = limit
-  return Math.max(0, Math.min(byCount, rate.availableAt(nowMs, held)))
+  const byRate = Math.max(rate.availableAt(nowMs, held), Math.round(slotsAtRate(limit, runMs)) - running)
+  return Math.max(0, Math.min(byCount, byRate))
 }
 
 function withoutKeyLimits(state: State, kinds: Kinds): number {
@@ -72,7 +100,7 @@ function withoutKeyLimits(state: State, kinds: Kinds): number {
 }
 
 /** Of the stored tasks, this sees only those that the digests of their shelves attribute to a key. */
-function withinKeyLimits(state: State, kinds: Kinds): number {
+function withinKeyLimits(state: State, kinds: Kinds, runMs: number): number {
   const { ready } = state
   const due = new Map<string | undefined, number>()
   let left = MAX_COUNTED_KEYS
@@ -97,7 +125,7 @@ function withinKeyLimits(state: State, kinds: Kinds): number {
     if (otherSize === undefined) note(undefined, summary.count - sumOf(largest, ([, count]) => count))
   }
   const allowed = sumOf(due, ([key, count]) =>
-    key === undefined ? count : Math.min(count, roomOf(state, kinds[0]!.queue, key)),
+    key === undefined ? count : Math.min(count, roomOf(state, kinds[0]!.queue, key, runMs)),
   )
   return allowed + unvisited
 }

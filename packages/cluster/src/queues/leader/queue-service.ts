@@ -1,6 +1,6 @@
 import { logAudit, MAX_TIMER_MS, type Timer } from '@conclave/core'
 import type { QueueAbsences } from '../../dispatch/ownership/absence-view.ts'
-import type { Holder } from '../../dispatch/backlog.ts'
+import type { BacklogSpec, Holder } from '../../dispatch/backlog.ts'
 import type { DispatchEvent } from '../../dispatch/dispatch-events.ts'
 import type { AbortedAttempt } from '../../dispatch/ownership/holdings.ts'
 import type { AbortProof } from '../../dispatch/ownership/open-aborts.ts'
@@ -51,6 +51,7 @@ export interface QueueDispatch {
   askForStarts(): Promise<void>
   /** Why no node can run the tasks of each backlog. */
   stalls(): ReadonlyMap<string, string | undefined>
+  readonly hasWorkerFor: (spec: BacklogSpec) => boolean
   holderOf(backlogId: string, ticket: Ticket): Holder | undefined
   /** Whether the leader has yet to read the registry. `Reservations.update` follows. */
   isFindingWorkers(): boolean
@@ -115,6 +116,7 @@ export class QueueService {
       random: () => random.float(),
       stallOf: (backlogId: string) => this.#stallOf(backlogId),
       holderOf: (backlogId: string, ticket: Ticket) => dispatch.holderOf(backlogId, ticket),
+      hasWorkerFor: dispatch.hasWorkerFor,
       absences: dispatch.absences,
       seatTimeoutMs: dispatch.seatTimeoutMs,
       awaitsRegistry: dispatch.isFindingWorkers(),

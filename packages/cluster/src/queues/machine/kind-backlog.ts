@@ -51,6 +51,8 @@ export class KindBacklog implements Backlog {
   readonly waitMs = new Durations()
   readonly runMs = new Durations()
   averageRunMs = FIRST_RUN_MS
+  /** When the latest attempt ended. */
+  endedAtMs = -Infinity
   averageResultChars = 0
   readonly #state: QueueState
   readonly #track: Track
@@ -252,6 +254,7 @@ export class KindBacklog implements Backlog {
     this.averageRunMs += (runMs - this.averageRunMs) * AVERAGE_WEIGHT
     this.averageResultChars += (json.length - this.averageResultChars) * AVERAGE_WEIGHT
     this.runMs.add(runMs)
+    this.endedAtMs = state.ports.now()
     const postponement = postponementOf({ end, json })
     state.log.beginGroup()
     const isDetailed =

@@ -86,6 +86,11 @@ export interface QueueStats extends TaskCounts {
    * limit, a pause or their time do not count. Absent under a leader before 0.6.0.
    */
   readonly usableSlots?: number | undefined
+  /**
+   * The slots that an autoscaler should provide: `usableSlots`, corrected for rate limits, brief bursts and tasks that no worker
+   * can run. Absent under a leader before 0.7.0.
+   */
+  readonly demand?: number | undefined
   /** What holds its tasks back, besides busy slots and their own delays. It names up to ten keys for each reason. Absent if nothing does. */
   readonly waits?: readonly QueueWait[] | undefined
   /** How long the oldest waiting task has been due. 0 if none waits. */

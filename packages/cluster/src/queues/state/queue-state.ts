@@ -3,6 +3,7 @@
 // from starting, and `Effects` holds back the answers. Each interface below adds what one more group of rules
 // needs. Only `ColdState` can see the store.
 
+import type { BacklogSpec } from '../../dispatch/backlog.ts'
 import type { QueueAbsences } from '../../dispatch/ownership/absence-view.ts'
 import { FIRST_LINKS_MS } from '../../dispatch/worker-table.ts'
 import type { TaskId, Ticket } from '../../base/tasks/task-id.ts'
@@ -35,6 +36,8 @@ export interface QueuePorts extends WorkerPorts {
   readonly onChange: () => void
   /** Why no worker can run the tasks of a backlog. */
   readonly stallOf?: (backlogId: string) => string | undefined
+  /** Whether some worker `isEquippedFor` the tasks. */
+  readonly hasWorkerFor?: (spec: BacklogSpec) => boolean
   readonly absences?: QueueAbsences
   /** The timeout of the seats of a hub's workers. Only the leader of a hub knows it. */
   readonly seatTimeoutMs?: number | undefined

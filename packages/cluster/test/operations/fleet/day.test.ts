@@ -46,3 +46,42 @@ test('scale - a day costs what docs/performance.md says, and aborts no task', ()
   const page = readFileSync(new URL('../../../../../docs/performance.md', import.meta.url), 'utf8')
   expect(page.replace(/ +/g, ' ')).toContain(rows.join('\n'))
 })
+
+test('scale - KEDA gets through the same day', { tags: ['full'] }, () => {
+  const day = new SimulatedDay({ min: 0, max: 10 }, { keda: 'demand' })
+  expect(Object.values(DAY).map(period => day.play(period).mostNodes)).toEqual([1, 10, 1, 1, 1, 10, 0])
+  expect(day.waiting).toBe(0)
+})
+
+const PER_SECOND = { max: 1, durationMs: 1_000 }
+const PACED = { taskSeconds: 60, limits: { rateLimit: PER_SECOND }, adds: atOnce(1_500, 0) }
+
+/** The average number of pods with 20 slots, after a quarter of an hour. */
+function settledPods(load: Omit<Period, 'seconds'>, keda: 'demand' | 'usableSlots' | undefined): number {
+  const day = new SimulatedDay({ min: 0, max: 20 }, { slots: 20, keda })
+  day.play({ ...load, seconds: 900 })
+  return day.play({ ...load, seconds: 120 }).used / 120 / 20
+}
+
+test.for<[string, Omit<Period, 'seconds'>, number]>([
+  ['long tasks under a rate limit', PACED, 3],
+  [
+    'long tasks under the rate limit of a key',
+    { ...PACED, limits: { keyRateLimit: PER_SECOND }, adds: atOnce(1_500, [0, { key: 'k' }]) },
+    3,
+  ],
+  ['a concurrency limit below the rate limit', { ...PACED, limits: { ...PACED.limits, concurrency: 30 } }, 2],
+  [
+    'short tasks under a rate limit',
+    { taskSeconds: 10, limits: { rateLimit: { max: 100, durationMs: 60_000 } }, adds: atOnce(2_000, 0) },
+    1,
+  ],
+  ['steady arrivals', { taskSeconds: 75, adds: () => [0] }, 4],
+])('scale - both autoscalers settle within one pod for %s', ([, load, pods]) => {
+  for (const keda of [undefined, 'demand'] as const)
+    expect(settledPods(load, keda) - pods, keda).toBeOneOf([0, 1])
+})
+
+test("scale - the usable slots of a rate-limited backlog stay within the HPA's tolerance", () => {
+  expect(settledPods(PACED, 'usableSlots')).toBe(1)
+})

@@ -29,5 +29,5 @@ test.for<[string, WorkerLoad[], Record<string, number>, number]>([
   const backlogs = Object.keys(slots).map(
     id => ({ id, queue: id === 'job' ? undefined : id, task: 'work', needs: [] }) as unknown as BacklogSpec,
   )
-  expect(neededNodes({ workers, backlogs, usableSlots: ([spec]) => slots[spec!.id]! }, FLEET)).toBe(nodes)
+  expect(neededNodes({ workers, backlogs, demand: ([spec]) => slots[spec!.id]! }, FLEET)).toBe(nodes)
 })

@@ -1,11 +1,6 @@
 import { expect, test } from 'vitest'
-import {
-  EMPTY_AFTER_MS,
-  GROW_AFTER_MS,
-  SHRINK_AFTER_MS,
-  Sizing,
-  WAVES,
-} from '../../../src/operations/fleet/sizing.ts'
+import { GROW_AFTER_MS } from '../../../src/dispatch/slot-demand.ts'
+import { EMPTY_AFTER_MS, SHRINK_AFTER_MS, Sizing, WAVES } from '../../../src/operations/fleet/sizing.ts'
 
 const TARGET = { min: 0, max: 20 }
 

@@ -74,7 +74,7 @@ export function bareMachine() {
     }
   }
   return {
-    ...{ clock, ledger, machine, archive, lines, audits, flush, add, start },
+    ...{ clock, ledger, machine, archive, lines, audits, flush, add, start, backlogs },
     searches: new Searches(machine.searchState, archive, reader),
     responder: new Responder(machine, archive, reader, undefined!, signal),
     configure: (changes: QueueChanges) => add([{ type: 'configure', queue: 'q', changes, by: 'ann' }]),

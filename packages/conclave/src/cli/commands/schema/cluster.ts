@@ -94,6 +94,9 @@ export const Reports = z.array(
       )
       .describe('Only from the leader: at most 256 jobs.'),
     omittedJobs: Count.optional().describe('How many jobs have results, but did not fit into `jobs`.'),
+    jobDemand: Count.optional().describe(
+      'From the leader: the slots that an autoscaler should provide for all jobs.',
+    ),
     usableJobSlots: Count.optional().describe(
       'Only from the leader: the tasks of all jobs that run, or lack only a slot.',
     ),
