@@ -62,6 +62,8 @@ export class Copy {
   isStopping = false
   /** The agent has stopped the copy without a fault of the copy, so its exit is no failure. */
   isDismissed = false
+  /** An operator has killed the copy, for example to watch a failover. */
+  isKilledOnPurpose = false
   stage: Stage = Stage.runs
   port: number | undefined
   /** Set once the copy is a member of a cluster. */
@@ -188,6 +190,7 @@ export class Copy {
 
   /** Signals all processes of the copy. */
   signal(name: NodeJS.Signals): void {
+    this.isKilledOnPurpose ||= name === 'SIGKILL'
     this.#process?.family.signal(name)
   }
 

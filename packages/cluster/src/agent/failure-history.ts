@@ -23,11 +23,12 @@ export class FailureHistory {
   lastFailure: string | undefined
   readonly #replicas = new Map<number, ReplicaHistory>()
 
-  onFailure(place: number, cause: string, nowMs: number): void {
+  /** A deliberate kill is no sign of a crash loop. */
+  onFailure(place: number, cause: string, nowMs: number, isDeliberate = false): void {
     this.failures++
     this.lastFailure = `copy ${place} failed: ${cause}`
     const replica = this.#noteProblem(place, cause, nowMs)
-    replica.failuresMs = [...replica.failuresMs, nowMs].slice(-CRASH_LOOP_FAILURES)
+    if (!isDeliberate) replica.failuresMs = [...replica.failuresMs, nowMs].slice(-CRASH_LOOP_FAILURES)
   }
 
   /** The failures of the old version say nothing about the new version. */

@@ -265,7 +265,12 @@ export class Replicas {
     const isOrderly = copy.isStopping && (exit.code === 0 || exit.code === 143 || exit.signal === 'SIGTERM')
     if (!isOrderly) copy.problem ??= describeExit(exit)
     if (!copy.isDismissed && this.#installed.has(copy))
-      this.history.onFailure(index, copy.problem!, this.#options.platform.clock.nowMs())
+      this.history.onFailure(
+        index,
+        copy.problem!,
+        this.#options.platform.clock.nowMs(),
+        copy.isKilledOnPurpose,
+      )
     // In a program that has worked, the cause is in its surroundings, and may pass.
     const isUnusable = (): boolean => exit.code === USAGE_EXIT_CODE && !isCommand(options) && !this.#hasWorked
     const place = this.#placeOf(copy)

@@ -33,3 +33,9 @@ test('failures - a node that keeps failing its own check is a shortfall until it
     [sick, sick, HEALTHY, STARTING].map((copies, step) => history.judge(copies, step * SHORTFALL_MS)),
   ).toEqual([undefined, 'copy 0 does not recover: no database', undefined, undefined])
 })
+
+test('failures - kills from the dashboard are counted, but are no crash loop', () => {
+  const history = new FailureHistory()
+  for (const atMs of [0, 1, 2]) history.onFailure(0, 'killed', atMs, true)
+  expect([history.failures, history.judge(HEALTHY, 3)]).toEqual([3, undefined])
+})

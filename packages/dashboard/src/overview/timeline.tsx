@@ -78,7 +78,7 @@ export function Timeline({ view }: { readonly view: ClusterView }): JSX.Element 
 
 function programLanes(view: ClusterView): { name: string; events: TimelineEvent[] }[] {
   return ownPrograms(view).map(program => ({
-    name: programName(program),
+    name: `${programName(program)} copies`,
     events: program.events
       .filter(({ atMs }) => view.atMs - atMs < SPAN_MS)
       .map(({ atMs, kind }) => ({
@@ -164,7 +164,7 @@ function Lane({
         <Symbol key={`${event.nodeId} ${event.kind} ${event.atMs}`} kind={event.kind} x={at} y={y} />
       ))}
       {labels(marks, width).map(({ text, x, anchor }) => (
-        <text key={text} class="said" x={x} y={y + 4} text-anchor={anchor}>
+        <text key={x} class="said" x={x} y={y + 4} text-anchor={anchor}>
           {text}
         </text>
       ))}
