@@ -171,3 +171,4 @@ export type { OpenStablePort, StablePort, StablePortOptions } from './agent/stab
 export type { ProgramHealth } from './base/members/agent-record.ts'
 export type { ScaleOptions } from './operations/fleet/fleet-control.ts'
 export type { ProgramInfo } from './operations/fleet/programs.ts'
+export { checkProgramName } from './base/znodes/program-records.ts'

@@ -27,7 +27,7 @@ export function isProgramName(name: unknown): name is string {
   return typeof name === 'string' && /^[a-z\d][\w-]{0,62}$/i.test(name)
 }
 
-/** Throws `UsageError`. `undefined` stands for the unnamed program. */
+/** Throws `UsageError`. `undefined` stands for the unnamed program. @internal */
 export function checkProgramName(name: string | undefined): void {
   if (name === undefined || isProgramName(name)) return
   throw new UsageError(

@@ -35,6 +35,8 @@ Examples:
 }
 
 async function restart(host: string | undefined, options: RestartValues, command: Command): Promise<void> {
+  const { checkProgramName } = await import('@conclave/cluster')
+  checkProgramName(options.name)
   await withCluster(options, command, async (cluster, signal) => {
     const onHost = (name: string): void => say(`Replacing the copies on ${name}`)
     await cluster.restart({ name: options.name, host, trialMs: options.trial, onHost, signal })

@@ -41,6 +41,8 @@ export function scaleCommand(): Command {
 
 async function scale(nodes: number | undefined, options: ScaleOptions, command: Command): Promise<void> {
   const target = targetOf(nodes, options)
+  const { checkProgramName } = await import('@conclave/cluster')
+  checkProgramName(options.name)
   await withCluster(options, command, async cluster => {
     const { name } = options
     await cluster.scale(target, { name })

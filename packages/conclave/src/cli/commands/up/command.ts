@@ -102,6 +102,8 @@ async function up(program: readonly string[], options: UpOptions, command: Comma
     isLive: () => signal.aborted || probes.isLive(),
     isReady: () => !signal.aborted && probes.isReady(),
   })
+  const { checkProgramName } = await import('@conclave/cluster')
+  checkProgramName(options.name)
   const { locateModule, startLocalAgent } = await import('../../../api/local-cluster/local-cluster.ts')
   const folder = new WorkingFolder()
   const tasks = modules.map(url => locateModule(url, folder))
