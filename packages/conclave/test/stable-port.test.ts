@@ -4,6 +4,7 @@ import { connect, type AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { eventually, freePort } from '@conclave/testing'
 import { expect, onTestFinished, test } from 'vitest'
+import { acceptFirst } from '../src/api/stable-port/accept-first.ts'
 import { createProxy } from '../src/api/stable-port/proxy-server.ts'
 
 const host = '127.0.0.1'
@@ -128,6 +129,28 @@ test('stable port - sheds requests above the limit, recovers, and drains', async
   for (const response of held) response.end()
   expect(await Promise.all([drained, ...admitted])).toMatchObject([true, { status: 200 }, { status: 200 }])
 })
+
+test(
+  'stable port - accepts the waiting connections before it starts new work',
+  { tags: ['ci'] },
+  async () => {
+    const server = createServer()
+    const schedule = acceptFirst(server)
+    const port = await listen(server)
+    let accepted = 0
+    const acceptedAtStart = new Promise(resolve =>
+      server.on('connection', () => {
+        accepted++
+        schedule(() => resolve(accepted))
+      }),
+    )
+    for (let index = 0; index < 10; index++)
+      connect(port, host)
+        .on('error', () => {})
+        .resume()
+    expect(await acceptedAtStart).toBe(10)
+  },
+)
 
 test('stable port - bounds connections and idle time', async () => {
   const { open } = await proxyTo([echo], { maxConnections: 1 })

@@ -44,6 +44,7 @@ export class ForwardedRequest implements OpenRequest {
   }
 
   start(): void {
+    if (this.#request.socket.destroyed) return
     const { backends } = this.#context
     const backend = backends.pick(this.#tried)
     if (backend === undefined)

@@ -4,6 +4,7 @@
 import { createServer, ServerResponse, type IncomingMessage, type Server } from 'node:http'
 import type { Socket } from 'node:net'
 import type { StablePortOptions } from '@conclave/cluster'
+import { acceptFirst } from './accept-first.ts'
 import { Backends } from './backends.ts'
 import { ForwardedRequest, type ProxyContext } from './forwarded-request.ts'
 import { encodeHead, endToEndHeaders, hasBody } from './headers.ts'
@@ -34,8 +35,9 @@ export function createProxy(
   const server = createServer({ ...SERVER_OPTIONS, keepAliveTimeout: idleTimeoutMs }, (request, response) => {
     const forwarded = new ForwardedRequest(context, request, response)
     if (response.socket === null) awaitTurn(request.socket, response, () => forwarded.start())
-    else forwarded.start()
+    else schedule(() => forwarded.start())
   })
+  const schedule = acceptFirst(server)
   server.maxConnections = maxConnections
   // `maxHeaderSize` is the bound. A limit on their number would silently hide later headers, such as the body's length.
   server.maxHeadersCount = 0
