@@ -3,25 +3,44 @@
 import { testCluster } from 'conclave/testing'
 import { expect, test } from 'vitest'
 
-test('progress - a replay publishes no earlier value again', async () => {
-  await using local = await testCluster()
-  const queue = local.cluster.queue('reports')
-  await queue.work(async (_input, { progress, step, sleep }) => {
-    progress(0)
+const FLOWS = {
+  async 'between steps'({ progress, step, sleep }, query) {
     for (const percent of [20, 40, 60, 80]) {
       await step(`part ${percent}`, () => {})
-      await local.cluster.zk.exists('/')
+      await query()
       progress(percent - 10)
       await sleep(`pause ${percent}`, 60_000)
       progress(percent)
     }
-  })
-  const task = await queue.add('render', null)
-  await local.skipAll()
-  const values: unknown[] = []
-  for await (const event of task.events()) if (event.type === 'progress') values.push(event.value)
-  expect(values).toEqual([0, 10, 20, 30, 40, 50, 60, 70, 80])
-})
+  },
+  async 'inside steps'({ progress, step, sleep }) {
+    for (let percent = 10; percent <= 80; percent += 10) {
+      await step(`part ${percent}`, () => progress(percent))
+      await sleep(`pause ${percent}`, 60_000)
+    }
+  },
+  'in parallel branches': ({ progress, sleep }) =>
+    Promise.all(
+      [1, 2, 3, 4, 5, 6, 7, 8].map(n => sleep(`pause ${n}`, n * 3_600_000).then(() => progress(10 * n))),
+    ),
+}
+
+test.for(Object.entries(FLOWS))(
+  'progress - a replay publishes no earlier value again: %s',
+  async ([, flow]) => {
+    await using local = await testCluster()
+    const queue = local.cluster.queue('reports')
+    await queue.work(async (_input, context) => {
+      context.progress(0)
+      await flow(context, () => local.cluster.zk.exists('/'))
+    })
+    const task = await queue.add('render', null)
+    await local.skipAll()
+    const values: unknown[] = []
+    for await (const event of task.events()) if (event.type === 'progress') values.push(event.value)
+    expect(values).toEqual([0, 10, 20, 30, 40, 50, 60, 70, 80])
+  },
+)
 
 test('expiry - each way to start after the deadline is accepted with a warning', async () => {
   const warned: string[] = []

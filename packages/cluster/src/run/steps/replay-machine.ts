@@ -69,9 +69,9 @@ export class ReplayMachine implements Machine<ReplayEvent, ReplayEffect> {
     return this.#needsTurn && !this.#hasEnded
   }
 
-  /** Whether the task has got all recorded ends. */
+  /** Whether the task has made all recorded calls, and has got their ends. */
   get isPastJournal(): boolean {
-    return this.#due.length === 0 && this.#reached >= this.#seen
+    return this.#due.length === 0 && this.#reached >= this.#seen && this.#calls.size >= this.#entries.size
   }
 
   /** Changed code may skip recorded ends, so a running step counts too. Ask between turns, when every branch has made its call. */

@@ -159,7 +159,13 @@ export class RunningAttempt {
     else this.#replayed.progress = value
   }
 
-  /** Publishes the latest value, which a lost worker may never have sent. */
+  /** An earlier attempt has reached each recorded call, and so has published the progress before it. */
+  onStepCalled(name: unknown): void {
+    if (this.#replayed?.progress !== undefined && this.journal!.some(entry => entry.name === name))
+      this.#replayed = {}
+  }
+
+  /** The latest value may be new, for example if children have finished while the task was parked. */
   endReplay(): void {
     const progress = this.#replayed?.progress
     this.#replayed = undefined

@@ -50,6 +50,7 @@ export class StepHost {
           `${name} works only in a task of a queue; add the task with cluster.queue(name).add`,
         )
       this.noticeStray(attempt)
+      attempt.onStepCalled(parameters[0])
       const { functions } = (attempt.replay ??= this.#open(attempt, queue))
       return Reflect.apply(functions[name], undefined, parameters)
     }) as StepFunctions[Name]
