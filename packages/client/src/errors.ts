@@ -83,8 +83,11 @@ export class ClientClosedError extends ZooKeeperError {
 }
 
 /** Returns a `ClosedError` that is also an instance of `ClientClosedError`, which programs for 0.5.0 catch. @internal */
-export function closedClusterError(outcome?: Outcome): ClosedError {
-  const error = new ClosedError('the connection to the cluster', outcome)
+export function closedClusterError(outcome?: Outcome, cluster?: string): ClosedError {
+  const error = new ClosedError(
+    `the connection to ${cluster === undefined ? 'the cluster' : `cluster ${cluster}`}`,
+    outcome,
+  )
   closedClusterErrors.add(error)
   return error
 }

@@ -1,4 +1,4 @@
-import type { ZooKeeper } from '@conclave/client'
+import { closedClusterError, type ZooKeeper } from '@conclave/client'
 import { Lifecycle } from '@conclave/core'
 import { ServiceTable, type Service, type ServiceOptions } from '@conclave/discovery'
 import {
@@ -100,7 +100,7 @@ export abstract class BaseCluster<Tasks> {
     inputs: Iterable<TaskInput<Tasks, Name>> | AsyncIterable<TaskInput<Tasks, Name>>,
     options: SubmitOptions & { readonly encoding?: Encoding | undefined } = {},
   ): Promise<Job<TaskOutput<Tasks, Name, Encoding>>> {
-    this.#lifecycle.assertOpen()
+    this.assertOpen()
     specificationOf(task, options)
     checkInputs(inputs)
     return this.submitJob(task, inputs, options)
@@ -111,7 +111,7 @@ export abstract class BaseCluster<Tasks> {
     input?: TaskInput<Tasks, Name>,
     options: CallOptions & { readonly encoding?: Encoding | undefined } = {},
   ): Promise<TaskOutput<Tasks, Name, Encoding>> {
-    this.#lifecycle.assertOpen()
+    this.assertOpen()
     const { durable, ...request } = resolveCall(task, input, options, this.#queues.source.route.outageMs)
     if (!durable) return (await this.callNode(request)) as TaskOutput<Tasks, Name, Encoding>
     return this.#durableCalls.call(request, (attempts, signal) =>
@@ -130,12 +130,12 @@ export abstract class BaseCluster<Tasks> {
     input?: TaskInput<Tasks, Name>,
     options: ScheduleTaskOptions = {},
   ): Promise<void> {
-    this.#lifecycle.assertOpen()
+    this.assertOpen()
     await this.setSchedule(name, { ...options, times, task, input })
   }
 
   async job<Output>(given: string): Promise<Job<Output>> {
-    this.#lifecycle.assertOpen()
+    this.assertOpen()
     const id = String(given)
     if (!isJobId(id)) throw new JobNotFoundError(id)
     return this.findJob(id)
@@ -152,7 +152,7 @@ export abstract class BaseCluster<Tasks> {
       name,
       options,
       async (...work) => {
-        this.#lifecycle.assertOpen()
+        this.assertOpen()
         return this.#workers.work(...work)
       },
       () => this.schedules.list(),
@@ -203,7 +203,8 @@ export abstract class BaseCluster<Tasks> {
   }
 
   protected assertOpen(): void {
-    this.#lifecycle.assertOpen()
+    if (this.#lifecycle.state !== 'started')
+      throw closedClusterError('not-applied', this.#queues.source.layout.cluster)
   }
 
   protected abstract submitJob<Output>(
