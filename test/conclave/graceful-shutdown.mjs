@@ -10,14 +10,14 @@ const finished = new EventEmitter()
 const cluster = await connectCluster({
   connect,
   closeOnSignal: () => finish('own function'),
-  drainTimeoutMs: 3_600_000,
+  drainTimeoutMs: way === 'overdue' ? 50 : 3_600_000,
   shutdownTimeoutMs: way === 'hang' ? 100 : undefined,
 })
 let busy = 0
 
 async function finish(name, after) {
   busy++
-  await (way === 'hang' ? new Promise(() => {}) : after)
+  await (way === 'hang' || way === 'overdue' ? new Promise(() => {}) : after)
   await cluster.queue('log').add('line', name)
   process.stdout.write(`${name}\n`)
   finished.emit(name)
@@ -33,7 +33,9 @@ const server = createServer((_request, response) => {
   ).then(() => response.end())
 })
 await shop.register(server.listen(0, '127.0.0.1'), { noticeMs: 0 })
-void shop.lead(({ signal }) => finish('service leader', once(signal, 'abort')))
+void shop
+  .lead(({ signal }) => finish('service leader', once(signal, 'abort')))
+  .then(() => process.stdout.write('lead resolves\n'))
 void cluster.election('billing').lead(({ signal }) => finish('election leader', once(signal, 'abort')))
 shop.fetch('/').catch(() => {})
 await eventually(() => busy === 4)

@@ -16,14 +16,14 @@ async function run(connect: string, way: string) {
 
 test('closeOnSignal - each step of the shutdown can still add a task', async () => {
   await using scene = await hubScene()
-  const lines = ['service leader', 'request', 'task', 'own function', 'election leader']
+  const lines = ['service leader', 'request', 'task', 'own function', 'lead resolves', 'election leader']
   expect(await run(scene.url, 'signal')).toEqual({ code: 0, lines, stderr: '' })
-  expect(await (await scene.connect()).queue('log').stats()).toMatchObject({ waiting: lines.length })
+  expect(await (await scene.connect()).queue('log').stats()).toMatchObject({ waiting: 5 })
 })
 
 test('close - takes the same steps without a hub, and leaves nothing that keeps the process alive', async () => {
   await using server = await inMemoryServer()
-  const lines = ['service leader', 'request', 'task', 'election leader']
+  const lines = ['service leader', 'request', 'task', 'lead resolves', 'election leader']
   expect(await run(server.connectString, 'close')).toEqual({ code: 0, lines, stderr: '' })
 })
 
@@ -36,4 +36,13 @@ test('closeOnSignal - the deadline ends a shutdown that hangs in each step, and 
   })
   await using cluster = await connectCluster({ connect: server.connectString })
   expect(await cluster.election('billing').current()).toBeNull()
+})
+
+test('closeOnSignal - warns of the work that it cuts off, also without a logger', async () => {
+  await using scene = await hubScene()
+  const { code, stderr } = await run(scene.url, 'overdue')
+  expect(code).toBe(0)
+  expect(stderr).toMatch(
+    /a lease ends before its function[^]*without the end of all requests[^]*without the program's own shutdown/,
+  )
 })

@@ -30,9 +30,10 @@ export class NotLeaderError extends ConclaveError {
   /** The HTTP status of the response. */
   readonly statusCode = 503
   /** Tells `fetchLeader` that the request was not processed. */
-  readonly headers: Readonly<Record<string, string>> = { [NOT_LEADER_HEADER]: 'true' }
+  readonly headers: Readonly<Record<string, string>>
 
-  constructor(serviceName: string) {
+  constructor(serviceName: string, sender: string = 'true') {
     super(`this process is not the leader of ${serviceName}`, { code: 'NOT_LEADER', retryable: true })
+    this.headers = { [NOT_LEADER_HEADER]: sender }
   }
 }

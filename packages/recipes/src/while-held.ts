@@ -28,7 +28,7 @@ export function keepUntilReturned<T>(
 ): Promise<T> {
   const { work, onClose, stopping, drainTimeoutMs, awaitsOverdue = drainTimeoutMs === undefined } = holder
   const shutdown = shutdownOf(zk)
-  const { clock, logger } = shutdown.settings
+  const { clock } = shutdown.settings
   return new Promise((resolve, reject) => {
     if (shutdown.hasBegun('end')) {
       onClose()
@@ -47,7 +47,7 @@ export function keepUntilReturned<T>(
       stoppedAtMs ??= clock.nowMs()
       if (limitMs === undefined) return
       timer ??= clock.setTimer(Math.max(0, stoppedAtMs + limitMs - clock.nowMs()), () => {
-        logger.log('warn', 'a lease ends before its function has returned', {
+        shutdown.warn('a lease ends before its function has returned', {
           path: lease.path,
           drainTimeoutMs: limitMs,
         })

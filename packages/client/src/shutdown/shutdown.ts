@@ -5,7 +5,9 @@ import {
   silentLogger,
   TimeoutError,
   UsageError,
+  warnAloud,
   type Clock,
+  type LogFields,
   type Logger,
 } from '@conclave/core'
 
@@ -36,6 +38,8 @@ const shutdowns = new WeakMap<object, Shutdown>()
 /** What happens before a client ends its session. Recipes add their actions, so the client knows no recipe. */
 export class Shutdown {
   readonly settings: Settings
+  /** Whether a program without a logger also learns of the work that a shutdown cuts off. */
+  warnsAloud = false
   readonly #actions = new Map<Action, Step>()
   readonly #runs = new Map<Step, Promise<unknown>>()
   readonly #abandoned = deferred()
@@ -97,16 +101,21 @@ export class Shutdown {
 
   /** Waits for the user's code for at most `drainTimeoutMs`. Logs a failure, because the shutdown must go on. */
   async within(what: string, work: () => unknown): Promise<void> {
-    const { clock, logger, drainTimeoutMs } = this.settings
+    const { clock, drainTimeoutMs } = this.settings
     const late = deferred()
     const timer = clock.setTimer(drainTimeoutMs, () => late.reject(new TimeoutError(what, drainTimeoutMs)))
     try {
       await Promise.race([work(), late.promise, this.#abandoned.promise])
     } catch (error) {
-      logger.log('warn', `the client closes without ${what}`, { reason: messageOf(error) })
+      this.warn(`the client closes without ${what}`, { reason: messageOf(error) })
     } finally {
       timer.cancel()
     }
+  }
+
+  warn(message: string, fields?: LogFields): void {
+    if (this.warnsAloud) warnAloud(this.settings.logger, message, fields)
+    else this.settings.logger.log('warn', message, fields)
   }
 
   #run(step: Step): Promise<unknown> {

@@ -6,7 +6,7 @@
 // 4. The queues close, and then the session. So all earlier steps can still add tasks.
 
 import { checkDuration, exitOnSignal, shutdownOf, type ZooKeeper } from '@conclave/client'
-import { messageOf, sleep, UsageError, warnAloud } from '@conclave/core'
+import { messageOf, sleep, UsageError } from '@conclave/core'
 import { CLOSE_TIMEOUT_MS } from './options.ts'
 
 /** How a connection shuts down. */
@@ -59,6 +59,7 @@ export class ConnectionShutdown {
     this.#options = options
     this.#steps = shutdownOf(connection.zk)
     if (options.closeOnSignal === undefined || options.closeOnSignal === false) return
+    this.#steps.warnsAloud = true
     const forget = exitOnSignal(() => this.#closeWithinDeadline())
     connection.zk.on('state', ({ state }) => state === 'closed' && forget())
   }
@@ -87,12 +88,13 @@ export class ConnectionShutdown {
     try {
       if (typeof closeOnSignal === 'function') await closeOnSignal()
     } catch (error) {
-      warnAloud(this.#steps.settings.logger, `the closeOnSignal function has failed: ${messageOf(error)}`)
+      process.exitCode = 1
+      this.#steps.warn(`the closeOnSignal function has failed: ${messageOf(error)}`)
     }
   }
 
   async #closeWithinDeadline(): Promise<void> {
-    const { clock, logger, drainTimeoutMs } = this.#steps.settings
+    const { clock, drainTimeoutMs } = this.#steps.settings
     const { shutdownTimeoutMs = drainTimeoutMs + DEADLINE_MARGIN_MS } = this.#options
     void this.#steps.beginExit()
     const isLate = await Promise.race([
@@ -100,7 +102,7 @@ export class ConnectionShutdown {
       sleep(clock, shutdownTimeoutMs).then(() => true),
     ])
     if (isLate !== true) return
-    warnAloud(logger, `the graceful shutdown was cut short after ${shutdownTimeoutMs} ms (shutdownTimeoutMs)`)
+    this.#steps.warn(`the graceful shutdown was cut short after ${shutdownTimeoutMs} ms (shutdownTimeoutMs)`)
     process.exitCode = 1
     this.#steps.abandon()
     // This returns the running tasks to their queues. The end of the session then frees the leases, even if a worker is stuck.

@@ -17,7 +17,11 @@ export async function serviceScene() {
     return cluster
   }
   /** `handle` returns the body. */
-  const instance = async (id: string, handle: (context) => unknown = () => id, options = {}) => {
+  const instance = async (
+    id: string,
+    handle: (context) => unknown = () => id,
+    { noticeMs = 0, ...options } = {},
+  ) => {
     const cluster = await connect(options)
     const shop = cluster.service('shop')
     const seen: string[] = []
@@ -29,7 +33,7 @@ export async function serviceScene() {
       )
     })
     onTestFinished(() => http.close().closeAllConnections())
-    const registration = await shop.register(http.listen(0, '127.0.0.1'), { id, noticeMs: 0 })
+    const registration = await shop.register(http.listen(0, '127.0.0.1'), { id, noticeMs })
     return {
       ...{ cluster, shop, http, seen, registration },
       untilLeading: () => new Promise(resolve => void shop.lead(resolve)),

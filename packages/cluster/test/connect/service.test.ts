@@ -3,7 +3,8 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { connect as connectSocket } from 'node:net'
-import { deferred } from '@conclave/core'
+import { ClientClosedError, shutdownOf } from '@conclave/client'
+import { ClosedError, deferred } from '@conclave/core'
 import { ServiceRegistry } from '@conclave/discovery'
 import { Config, LeaderElection, Lock } from '@conclave/recipes'
 import { eventually } from '@conclave/testing'
@@ -74,6 +75,7 @@ test('fetchLeader - waits for a leader, and says why it gives up', { tags: ['qui
   })
   void shop.lead()
   await expect(shop.lead()).rejects.toThrow('already a candidate')
+  await expect(shop.register(createServer())).rejects.toThrow('before you register again')
   expect(await textOf(waiting)).toBe('a')
 })
 
@@ -102,8 +104,10 @@ test('service - a closing leader finishes its admitted request, declines others,
     order.push('a')
     return `aborted: ${signal.aborted}`
   })
-  const a = await scene.instance('a', context =>
-    context.request.url === '/download' ? download.promise : slow(context),
+  const a = await scene.instance(
+    'a',
+    context => (context.request.url === '/download' ? download.promise : slow(context)),
+    { noticeMs: 1_000 },
   )
   const background = await a.untilLeading()
   const b = await scene.instance(
@@ -171,6 +175,20 @@ test('fetchLeader - never repeats a POST that the leader may have processed', as
   expect(a.seen).toEqual(['POST /reset', 'POST /busy', 'POST /nested', ...Array(3).fill('GET /reset')])
 })
 
+test("fetchLeader - does not take a relayed refusal for the leader's own", async () => {
+  const scene = await serviceScene()
+  const follower = await scene.instance(
+    'b',
+    asLeader(() => 'b'),
+  )
+  const a = await scene.instance('a', async ({ response }) => {
+    const { status, headers } = await fetch(`http://127.0.0.1:${follower.registration.instance.port}`)
+    response.writeHead(status, { 'conclave-not-leader': headers.get('conclave-not-leader') })
+  })
+  await a.untilLeading()
+  expect([(await a.shop.fetchLeader('/', POST)).status, a.seen]).toEqual([503, ['POST /']])
+})
+
 test('service - only idempotent requests give up on an expired instance, and none on one that has left gracefully', async () => {
   const scene = await serviceScene()
   const thaw = deferred()
@@ -230,6 +248,31 @@ test('close - ends event streams at once, and lets the events of a POST finish',
   await closing
 })
 
+test('close - an event stream inside asLeader does not hold up the handover', async () => {
+  const stream = response =>
+    response.setHeader('content-type', 'text/event-stream').write('1') && once(response, 'close')
+  const a = await (
+    await serviceScene()
+  ).instance('a', ({ shop, response }) => shop.asLeader(() => stream(response)).then(never), {
+    drainTimeoutMs: Infinity,
+  })
+  await a.untilLeading()
+  const events = await a.shop.fetchLeader('/')
+  await a.cluster.close()
+  expect(await events.text()).toBe('1')
+})
+
+test('close - a slow client gets its whole response, and a connection without a request holds nothing up', async () => {
+  const body = Buffer.alloc(32 << 20)
+  const a = await (await serviceScene()).instance('a', () => body, { drainTimeoutMs: Infinity })
+  connectSocket(a.registration.instance.port!, '127.0.0.1').resume()
+  const response = await a.shop.fetch('/')
+  const closing = a.cluster.close()
+  await eventually(() => shutdownOf(a.cluster.zk).hasBegun('finish'))
+  expect((await response.arrayBuffer()).byteLength).toBe(body.length)
+  await closing
+})
+
 test('close - cuts an upgraded connection after drainTimeoutMs', async () => {
   const a = await (await serviceScene()).instance('a', undefined, { drainTimeoutMs: 20 })
   const socket = connectSocket(a.registration.instance.port!, '127.0.0.1').resume()
@@ -237,4 +280,17 @@ test('close - cuts an upgraded connection after drainTimeoutMs', async () => {
   await once(a.http, 'upgrade')
   await Promise.all([once(socket, 'close'), a.cluster.close()])
   expect(a.http.listening).toBe(false)
+})
+
+test('close - later calls reject with an error of both classes', async () => {
+  const cluster = await (await serviceScene()).connect()
+  await cluster.close()
+  const calls = [
+    cluster.call('a'),
+    cluster.submit('a', []),
+    cluster.job('a'),
+    cluster.queue('a').work(() => {}),
+  ]
+  for (const error of await Promise.all(calls.map(call => call.catch(each => each))))
+    expect([error instanceof ClosedError, error instanceof ClientClosedError]).toEqual([true, true])
 })

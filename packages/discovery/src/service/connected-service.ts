@@ -3,6 +3,7 @@ import { checkDuration, type ZooKeeper } from '@conclave/client'
 import {
   checkOptions,
   ClosedError,
+  isRecord,
   orAborted,
   TimeoutError,
   UsageError,
@@ -24,7 +25,7 @@ import { PROVIDER_OPTIONS, ServiceRegistry } from '../service-registry.ts'
 import { DrainingServer } from './draining-server.ts'
 import { LeaderRoute } from './leader-route.ts'
 import { addressOfServer } from './server-address.ts'
-import { ServiceLeader, type Candidacy } from './service-leader.ts'
+import { ServiceLeader } from './service-leader.ts'
 import type {
   Service,
   ServiceFetchInit,
@@ -63,11 +64,12 @@ export class ConnectedService implements Service {
   readonly #leader: ServiceLeader
   readonly #route: LeaderRoute
   #provider: Promise<RequestContext> | undefined
-  #candidacy: Candidacy | undefined
 
   constructor(zk: ZooKeeper, path: string, options: ServiceOptions = {}) {
     checkOptions('service', options, OPTIONS)
     const { format, ...providerOptions } = options
+    if (typeof options.strategy === 'string')
+      throw new UsageError('strategy must be a function, such as roundRobin()')
     const basePath = parentPath(path)
     this.name = baseName(path)
     const election = RECIPE_ROOTS.election + (basePath === RECIPE_ROOTS.service ? `/${this.name}` : path)
@@ -84,13 +86,17 @@ export class ConnectedService implements Service {
   ): Promise<Registration<Payload>> {
     checkOptions('register', options, REGISTER_OPTIONS)
     const { noticeMs = NOTICE_MS, signal, timeoutMs, ...description } = options
+    if (this.#leader.isCampaigning)
+      throw new UsageError(
+        `stop lead with its signal before you register again, because the election of ${this.name} has the present address`,
+      )
     const draining = DrainingServer.of(this.#zk, server)
     const address = await addressOfServer(this.#zk, server, description)
     const registration = await this.#registry.register<Payload>(
       { ...description, ...address, serviceName: this.name },
       { server: draining, noticeMs, signal, timeoutMs },
     )
-    this.#candidacy = { address: registration.instance, noticeMs }
+    this.#leader.candidacy = { address: registration.instance, noticeMs }
     return registration
   }
 
@@ -120,11 +126,7 @@ export class ConnectedService implements Service {
       throw new UsageError('lead takes a function first: write lead(undefined, options) to pass only options')
     checkOptions('lead', options, { signal: true, drainTimeoutMs: true })
     checkDuration('drainTimeoutMs', options.drainTimeoutMs)
-    if (this.#candidacy === undefined)
-      throw new UsageError(
-        `await register before lead, because the callers of ${this.name} need its leader's address`,
-      )
-    await this.#leader.lead(this.#candidacy, work, options)
+    await this.#leader.lead(work, options)
   }
 
   asLeader<Result>(work: (leadership: Leadership) => Result | Promise<Result>): Promise<Result> {
@@ -137,6 +139,8 @@ export class ConnectedService implements Service {
     given: ServiceFetchInit = {},
     send: (request: ServiceRequest) => Promise<Result>,
   ): Promise<Result> {
+    if (!isRecord(given as unknown)) throw new UsageError('the options of a request must be an object')
+    if ('timeout' in given) throw new UsageError("a request has no option 'timeout'; use 'timeoutMs'")
     const { timeoutMs = FETCH_TIMEOUT_MS, ...init } = given
     checkDuration('timeoutMs', timeoutMs)
     checkDuration('attemptTimeoutMs', init.attemptTimeoutMs)

@@ -11,6 +11,7 @@ export class DrainingServer implements ClosableServer {
   readonly #server: Server & ClosableServer
   readonly #sockets = new Set<Socket>()
   readonly #responses = new Set<ServerResponse>()
+  #mustClose = false
 
   /** Several services may share a server. Throws `UsageError`. */
   static of(zk: ZooKeeper, server: Server): DrainingServer {
@@ -33,25 +34,46 @@ export class DrainingServer implements ClosableServer {
       keepUntilClosed(this.#responses, response)
       if (shutdown.hasBegun('leave')) endKeepAlive(response)
     })
+    // An event stream inside `asLeader` would hold up the handover.
+    shutdown.add('leave', () => this.#releaseClients())
   }
 
   close(callback: () => void): void {
-    this.#responses.forEach(endKeepAlive)
-    this.#server.close(callback)
+    this.#server.once('close', callback)
+    this.#mustClose = true
+    this.closeIdleConnections()
   }
 
+  /** The shutdown calls this periodically. */
   closeIdleConnections(): void {
-    for (const response of this.#responses) {
-      // The program may write once more before it sees `close`.
-      if (isOpenEventStream(response)) response.on('error', () => {}).end()
-    }
+    this.#releaseClients()
+    // Node.js takes a connection for idle after `end`, although a slow client may not have its response yet.
+    if ([...this.#responses].some(each => each.writableEnded && !each.writableFinished)) return
+    // Browsers open connections in advance, and Node.js never takes those for idle.
+    if (!this.#server.listening)
+      for (const socket of this.#sockets) if (socket.bytesRead === 0) socket.destroy()
+    this.#closePort()
     this.#server.closeIdleConnections?.()
   }
 
   /** The server's own method leaves out upgraded connections, such as WebSockets. */
   closeAllConnections(): void {
+    this.#closePort()
     this.#server.closeAllConnections?.()
     for (const socket of this.#sockets) socket.destroy()
+  }
+
+  #closePort(): void {
+    if (this.#mustClose) this.#server.close()
+    this.#mustClose = false
+  }
+
+  #releaseClients(): void {
+    for (const response of this.#responses) {
+      endKeepAlive(response)
+      // The program may write once more before it sees `close`.
+      if (isOpenEventStream(response)) response.on('error', () => {}).end()
+    }
   }
 }
 

@@ -1,6 +1,8 @@
 // The data of a service's candidates. With the address in the election, the leader needs no second registration.
 
+import { createHash } from 'node:crypto'
 import { isRecord, parseJson } from '@conclave/core'
+import { NOT_LEADER_HEADER } from '../errors.ts'
 import type { Address } from '../provider/service-request.ts'
 import { isPort } from '../service-instance.ts'
 
@@ -15,4 +17,24 @@ export function decodeAddress(data: Uint8Array | null): Address | undefined {
   return typeof address === 'string' && isPort(port) && isPort(sslPort)
     ? { address, port, sslPort }
     : undefined
+}
+
+const SENDER_PREFIX = 'instance='
+
+/** Names the instance that declines a request. It is a hash, because the response may reach the public. */
+export function senderOf(election: string, address: Address): string {
+  return (
+    SENDER_PREFIX +
+    createHash('sha256')
+      .update(election + encodeAddress(address))
+      .digest('hex')
+      .slice(0, 16)
+  )
+}
+
+/** A leader that relays another instance's refusal has itself processed the request. */
+export function isDeclinedBy({ status, headers }: Response, election: string, address: Address): boolean {
+  const sender = headers.get(NOT_LEADER_HEADER)
+  if (status !== 503 || sender === null) return false
+  return !sender.startsWith(SENDER_PREFIX) || sender === senderOf(election, address)
 }

@@ -1,11 +1,11 @@
 import type { ZooKeeper } from '@conclave/client'
 import { Backoff, ClosedError, deferred, orAborted, TimeoutError } from '@conclave/core'
 import { LeaderElection, type Leader } from '@conclave/recipes'
-import { NOT_LEADER_HEADER, ServiceUnavailableError } from '../errors.ts'
+import { ServiceUnavailableError } from '../errors.ts'
 import { reasonOf } from '../fetch-failure.ts'
 import { unreachable } from '../provider/service-fetch.ts'
 import type { ServiceRequest } from '../provider/service-request.ts'
-import { decodeAddress } from './leader-address.ts'
+import { decodeAddress, isDeclinedBy } from './leader-address.ts'
 
 /** A change of leader ends each delay at once. The retries are for a leader that learns of its term after its callers. */
 const RETRY_DELAYS = { baseMs: 20, maxMs: 1_000 }
@@ -64,7 +64,7 @@ export class LeaderRoute {
       if (!request.mayRepeat) throw unreachable(`the leader of ${this.#name}`, error, true)
       return `its leader cannot be reached: ${reasonOf(error)}`
     }
-    if (response.status !== 503 || !response.headers.has(NOT_LEADER_HEADER)) return response
+    if (!isDeclinedBy(response, this.#path, address)) return response
     request.onDeclined()
     response.body?.cancel().catch(() => {})
     return 'its last leader is resigning'

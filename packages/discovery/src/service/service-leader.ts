@@ -3,10 +3,10 @@ import { ClosedError, deferred, orAborted, sleep, UsageError, type Timer } from 
 import { ApplicationElection, LeaseEndedError, type Leadership } from '@conclave/recipes'
 import { NotLeaderError, ServiceUnavailableError } from '../errors.ts'
 import type { Address } from '../provider/service-request.ts'
-import { encodeAddress } from './leader-address.ts'
+import { encodeAddress, senderOf } from './leader-address.ts'
 import type { ServiceLeadOptions } from './service.ts'
 
-export interface Candidacy {
+interface Candidacy {
   readonly address: Address
   readonly noticeMs: number
 }
@@ -25,6 +25,8 @@ type Work = (leadership: Leadership) => unknown
  * still open. It first finishes the admitted requests, so they never overlap those of the next leader.
  */
 export class ServiceLeader {
+  /** Set once the instance has registered. */
+  candidacy: Candidacy | undefined
   readonly #zk: ZooKeeper
   readonly #path: string
   readonly #name: string
@@ -37,7 +39,16 @@ export class ServiceLeader {
     this.#name = name
   }
 
-  async lead({ address, noticeMs }: Candidacy, work: Work, options: ServiceLeadOptions): Promise<void> {
+  get isCampaigning(): boolean {
+    return this.#isCampaigning
+  }
+
+  async lead(work: Work, options: ServiceLeadOptions): Promise<void> {
+    if (this.candidacy === undefined)
+      throw new UsageError(
+        `await register before lead, because the callers of ${this.#name} need its leader's address`,
+      )
+    const { address, noticeMs } = this.candidacy
     const shutdown = shutdownOf(this.#zk)
     const { clock } = shutdown.settings
     const { signal, drainTimeoutMs = shutdown.settings.drainTimeoutMs } = options
@@ -75,6 +86,9 @@ export class ServiceLeader {
       forget()
       signal?.removeEventListener('abort', onAbort)
     }
+    // The code after `await lead()` may close what the last requests and tasks still need.
+    if (shutdown.hasBegun('leave') && !shutdown.hasBegun('handOver'))
+      await orAborted(new Promise<void>(resolve => shutdown.add('handOver', resolve)), signal).catch(() => {})
   }
 
   /** See `Service.asLeader`. */
@@ -82,7 +96,7 @@ export class ServiceLeader {
     if (typeof work !== 'function') throw new UsageError('asLeader needs a function')
     const term = this.#term
     if (term === undefined || term.ending.signal.aborted || !term.leadership.isHeld())
-      throw new NotLeaderError(this.#name)
+      throw new NotLeaderError(this.#name, this.candidacy && senderOf(this.#path, this.candidacy.address))
     const finished = deferred()
     term.requests.add(finished.promise)
     try {
@@ -115,9 +129,10 @@ export class ServiceLeader {
     } finally {
       term.ending.abort()
       await orAborted(Promise.all(term.requests), leadership.signal).catch(() => {
-        const { logger } = shutdownOf(this.#zk).settings
         if (term.requests.size > 0)
-          logger.log('warn', 'a leadership ends before its requests have finished', { path: this.#path })
+          shutdownOf(this.#zk).warn('a leadership ends before its requests have finished', {
+            path: this.#path,
+          })
       })
       if (this.#term === term) this.#term = undefined
     }

@@ -66,7 +66,7 @@ export interface Service {
   fetchLeader(path: string, init?: ServiceFetchInit): Promise<Response>
   /**
    * Makes the registered instance a candidate. `work` runs at the start of each of its terms, and must stop when its signal aborts.
-   * The term continues if `work` returns earlier. Resolves when the connection closes or `options.signal` aborts. Rejects if `work` fails.
+   * The term continues if `work` returns earlier. Resolves when the connection has drained, or `options.signal` aborts. Rejects if `work` fails.
    */
   lead(work?: (leadership: Leadership) => unknown, options?: ServiceLeadOptions): Promise<void>
   /**
