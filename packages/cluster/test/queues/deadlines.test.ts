@@ -137,6 +137,30 @@ test('deadline - after a burst, failure tasks leave the rate limit to tasks that
   expect(await does(queue.stats())).toMatchObject({ expired, succeeded: 300 })
 })
 
+test.for([false, true])(
+  'deadline - earlier failure tasks yield too, but only to tasks that can expire (namesTakeTurns: %s)',
+  namesTakeTurns => {
+    const rig = new LeaderRig()
+    rig.configure({
+      failureTask: { task: 'other' },
+      rateLimit: { max: 4, durationMs: 1_000 },
+      namesTakeTurns,
+    })
+    rig.link('w', { slots: 4, tasks: ['tasks#work', 'tasks#other'] })
+    rig.add(Array(4).fill({ attempts: 1 }))
+    while (rig.running.length > 0) rig.end('failed')
+    const namesAfter = (options: object) => {
+      const before = rig.started.length
+      rig.add(Array(4).fill(options))
+      rig.tick(1_100)
+      rig.drain()
+      return new Set(rig.started.slice(before).map(({ assignment }) => assignment.spec.task))
+    }
+    expect(namesAfter({ expiresInMs: 1_500 })).toEqual(new Set(['work']))
+    expect(namesAfter({})).toContain('other')
+  },
+)
+
 test('deadline - a new leader lets the attempt go on that has begun in time', async () => {
   await using scene = await startScene()
   const { queue, does, world } = scene

@@ -22,6 +22,7 @@ import type { Tenure } from '../../base/tasks/tenure.ts'
 import type { KindEntry } from '../ledger/catalogue/catalogue.ts'
 import { FIRST_ROW, NONE, type Row } from '../ledger/structures/columns.ts'
 import { Phase, type Track } from '../ready/ready-tasks.ts'
+import { effectivePriority } from '../ready/turns.ts'
 import { noteAttempt, type AttemptReport } from '../rules/tasks/attempt-notes.ts'
 import { replaceIfOutdated } from '../rules/tasks/debouncing.ts'
 import { Durations } from '../admin/durations.ts'
@@ -92,7 +93,7 @@ export class KindBacklog implements Backlog {
 
   get priority(): number {
     const { kindQueue } = this.#track
-    if (!kindQueue.isMixed) return kindQueue.priority
+    if (!kindQueue.isMixed) return effectivePriority(kindQueue, kindQueue.priority)
     return this.#state.ready.turns.firstKeyQueue(kindQueue, this.#state.ports.now())?.priority ?? 0
   }
 

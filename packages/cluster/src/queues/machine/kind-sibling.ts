@@ -1,6 +1,6 @@
 import type { Rank, Runner, Sibling } from '../../dispatch/backlog.ts'
 import { NONE } from '../ledger/structures/columns.ts'
-import type { KindQueue } from '../ready/turns.ts'
+import { effectivePriority, type KindQueue } from '../ready/turns.ts'
 import type { QueueState } from '../state/queue-state.ts'
 
 /** Tells the dispatcher where the next task of a kind stands among the other kinds of its queue. */
@@ -25,7 +25,7 @@ export class KindSibling implements Sibling {
     const { positions } = ready.turns
     return {
       index: tasks.tickets[head]!,
-      priority,
+      priority: effectivePriority(this.#kindQueue, priority),
       turn,
       position: positions.of(head),
       arrival: positions.arrivalOf(head),

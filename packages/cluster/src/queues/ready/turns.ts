@@ -484,6 +484,18 @@ export class Turns {
   }
 }
 
+/**
+ * Ranks failure tasks last while a task that can expire waits for the same rate limit. Otherwise they would use up the limit,
+ * so that more tasks expire and add more failure tasks.
+ */
+export function effectivePriority({ kind, gate, isMixed }: KindQueue, priority: number): number {
+  if (kind.failureTasks === 0 || isMixed || kind.deadlines > 0 || gate.queue.settings.rateLimit === undefined)
+    return priority
+  for (const other of gate.kindQueues)
+    if (other.ready > 0 && other.kind.deadlines > 0) return Number.MIN_SAFE_INTEGER
+  return priority
+}
+
 function keepsOrder({ queue }: Gate): boolean {
   return queue.settings.namesTakeTurns !== true
 }

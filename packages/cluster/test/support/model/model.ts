@@ -299,6 +299,9 @@ export class Model {
       const orderKeys = task.queue.tasks.filter(sharesTurn).map(keyOf)
       other.overtakenBy = other.overtakenBy.filter(key => orderKeys.includes(key))
     }
+    // A failure task that yields keeps its turn.
+    if (mayYield(other)) return undefined
+    usesTurn &&= !mayYield(task)
     if (task.queue !== other.queue || priority! > otherPriority!) return undefined
     if (priority! < otherPriority!) return 'it has a lower priority'
     if (keyOf(task) === keyOf(other)) {
@@ -473,13 +476,8 @@ export class Model {
     const { failureTask } = task.queue.settings
     if (failureTask === undefined || task.reports !== undefined || (state !== 'dead' && state !== 'failed'))
       return
-    const target = this.queue(failureTask.queue ?? task.queue.name)
-    const hasExpiry =
-      (target === task.queue && end.error === 'TaskExpiredError') ||
-      target.tasks.some(each => isLive(each) && each.expiresAtMs < Infinity)
-    const options = target.settings.rateLimit !== undefined && hasExpiry ? { priority: -1_000_000 } : {}
-    const report = { name: failureTask.task, options, program: REPORT_PROGRAM }
-    this.add(target, REPORT, report).reports = {
+    const report = { name: failureTask.task, options: {}, program: REPORT_PROGRAM }
+    this.add(this.queue(failureTask.queue ?? task.queue.name), REPORT, report).reports = {
       task,
       error: end.error!,
     }
@@ -523,4 +521,10 @@ export class Model {
 function sharesTurn({ options, queue: { settings } }: Task): boolean {
   const hasLimits = (settings.keyConcurrency ?? settings.keyRateLimit) !== undefined
   return !hasLimits && options.key === undefined && options.orderKey !== undefined
+}
+
+/** Under a rate limit, a failure task waits behind the tasks that can expire. */
+function mayYield({ reports, queue }: Task): boolean {
+  const hasExpiry = queue.tasks.some(({ options }) => options.expiresInMs !== undefined)
+  return reports !== undefined && queue.settings.rateLimit !== undefined && hasExpiry
 }

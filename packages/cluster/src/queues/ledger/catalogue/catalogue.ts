@@ -101,6 +101,8 @@ export interface KindEntry {
   tasks: number
   /** How many of them have a deadline, or stand for a shelf with one. */
   deadlines: number
+  /** How many of its live tasks report a failure, or descend from such a task. */
+  failureTasks: number
   begun: readonly Begun[]
 }
 
@@ -158,7 +160,17 @@ export class Catalogue {
       retried: 0,
     }
     queue.totals.set(kind.task, totals)
-    const entry = { number, id: kindIdOf(kind), kind, queue, totals, tasks: 0, deadlines: 0, begun: [] }
+    const entry = {
+      number,
+      id: kindIdOf(kind),
+      kind,
+      queue,
+      totals,
+      tasks: 0,
+      deadlines: 0,
+      failureTasks: 0,
+      begun: [],
+    }
     this.kinds.set(number, entry)
     this.#byId.set(entry.id, entry)
     this.#variants.set(familyOf(kind), this.variantsOf(kind) + 1)

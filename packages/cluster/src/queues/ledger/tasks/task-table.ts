@@ -394,6 +394,7 @@ export class TaskTable {
     const { queue } = this.kinds[row]!
     if ((details.deadlineAtMs ?? details.shelf?.deadlineAtMs) !== undefined)
       this.kinds[row]!.deadlines += sign
+    if (details.isAfterFailure && details.state === undefined) this.kinds[row]!.failureTasks += sign
     if (details.journal !== undefined) {
       queue.journals += sign
       queue.journalBytes += sign * details.journal.bytes

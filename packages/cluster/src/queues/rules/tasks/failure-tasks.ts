@@ -5,15 +5,13 @@ import { isReference } from '../../../storage/values/value-reference.ts'
 import type { KindEntry } from '../../ledger/catalogue/catalogue.ts'
 import type { Row } from '../../ledger/structures/columns.ts'
 import type { TaskFields } from '../../ledger/tasks/task-table.ts'
-import { EXPIRED } from '../../model/expired.ts'
 import type { FailedTask } from '../../model/views.ts'
 import type { AdmissionState } from '../../state/queue-state.ts'
 import { boundedError } from './attempt-notes.ts'
-import { internKind, ownOptionsOf } from './kinds.ts'
+import { internKind } from './kinds.ts'
 
 /** A failure task ignores its queue's size limits, so its copy of the input must be small. */
 const MAX_COPIED_INPUT_BYTES = 16 * 1024
-const YIELDING_PRIORITY = -1_000_000
 
 interface FailingTask extends TaskFields {
   /** Encoded. */
@@ -37,11 +35,7 @@ export function addFailureTask(state: AdmissionState, failed: FailingTask, error
   const { ownId, parentId, isAfterFailure, trace } = failed.details ?? {}
   if (settings.failureTask === undefined || isAfterFailure) return
   const { task, queue = name } = settings.failureTask
-  const priority = mustYield(state, queue, queue === name && error === EXPIRED)
-    ? YIELDING_PRIORITY
-    : undefined
-  const given = { queue, task, attempts: DEFAULT_ATTEMPTS, priority }
-  const kind = internKind(state, given, true) as KindEntry
+  const kind = internKind(state, { queue, task, attempts: DEFAULT_ATTEMPTS }, true) as KindEntry
   const report: FailedTask = {
     id: formatTaskId(failed.id),
     ownId,
@@ -51,24 +45,11 @@ export function addFailureTask(state: AdmissionState, failed: FailingTask, error
     error: boundedError(error),
   }
   const id = (0 - state.ledger.nextTicket) as TaskId
-  const details = { isAfterFailure: true, trace, options: ownOptionsOf(kind, given) } as const
+  const details = { isAfterFailure: true, trace } as const
   state.log.write(['add', id, kind.number, 0, null, details], withInput(report, failed.input))
   const row = state.tasks.rowOf(id)
   state.ready.enter(row)
   state.unwritten.hold(row)
-}
-
-/** Otherwise failure tasks would use up the rate limit, so that more tasks expire and add more failure tasks. */
-function mustYield(
-  { ledger: { catalogue } }: AdmissionState,
-  name: string,
-  hasJustExpired: boolean,
-): boolean {
-  const queue = catalogue.queues.get(name)
-  if (queue?.settings.rateLimit === undefined) return false
-  return (
-    hasJustExpired || [...catalogue.kinds.values()].some(kind => kind.queue === queue && kind.deadlines > 0)
-  )
 }
 
 /** The report takes the input's encoding. */
