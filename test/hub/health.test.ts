@@ -54,11 +54,18 @@ test(
 
     await site.hubs[2]!.terminate()
     site.start(2, { env: { NODE_OPTIONS: `--import=${WRONG_CLOCK}` } })
-    await site.untilSaid(2, "the hub's clock is about 3 days ahead")
+    await site.untilSaid(2, "the hub's clock is about 2 hours ahead")
     await untilMetric(0, problem(2, 'clock'))
-
-    await site.hubs[2]!.terminate()
-    site.start(2)
+    await site.untilSaid(2, 'this hub runs no server, because its clock')
+    const toggleClock = () => process.kill(site.hubs[2]!.pid, 'SIGUSR2')
+    toggleClock()
+    await site.untilReady(true, true, true)
+    await untilMetric(2, 'conclave_hubs_survive_loss 1')
+    // A server that runs is stopped too.
+    toggleClock()
+    await untilMetric(0, problem(2, 'quorum'))
+    await site.untilReady(true, true, false)
+    toggleClock()
     await site.untilReady(true, true, true)
     await untilMetric(2, 'conclave_hubs_survive_loss 1')
 

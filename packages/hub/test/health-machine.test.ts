@@ -303,9 +303,11 @@ test('health - a store that fails with a new file name each time is logged once 
 
 test('health - a small error of a clock is only a warning', () => {
   const { pass, faults, logs } = hubs()
-  faults[1] = { clockMs: -120_000 }
+  faults[1] = { clockMs: -60_000 }
   expect(pass(30)[1]).toMatchObject({ state: 'serving', view: { survivesLoss: true } })
-  expect(logs[1]).toContain("the hub's clock is about 2 minutes behind the clocks of the other hubs")
+  expect(logs[1]).toContain("the hub's clock is about 1 minute behind the clocks of the other hubs")
+  faults[1] = { clockMs: -60_001 }
+  expect(pass(30)[1]).toMatchObject({ state: 'away', view: { survivesLoss: false } })
 })
 
 test.each([

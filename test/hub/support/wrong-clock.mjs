@@ -1,3 +1,5 @@
-// Sets the clock of this process three days ahead. A hub dates the certificates of its server with it.
+// Sets the clock of this process two hours ahead. Each SIGUSR2 corrects the clock, or makes it wrong again.
 const { now } = Date
-Date.now = () => now() + 3 * 86_400_000
+let isWrong = true
+Date.now = () => now() + (isWrong ? 7_200_000 : 0)
+process.on('SIGUSR2', () => (isWrong = !isWrong))

@@ -15,6 +15,8 @@ export interface Problem extends ToldProblem {
 
 /** A clock that is off by this much is a problem, because schedules and delays notice it after a failover. */
 const CLOCK_WARNING_MS = 10_000
+/** Beyond this distance from two agreeing peers, a hub stops its server. See `ClockVoteMachine`. */
+export const MAX_SKEW_MS = 60_000
 /**
  * A clock that is off by this much endangers the cluster. At a day, the servers refuse each other's newest
  * certificates. Open links hide that until the next election.
@@ -46,6 +48,13 @@ function identity({ name, hasTwin, peers: others }: Facts): Problem | undefined 
   }
 }
 
+/** Whether both peers agree with each other, and not with this hub. That holds for at most one of three hubs. */
+export function isClockOutvoted(others: readonly PeerFacts[]): boolean {
+  const [first, second] = others.flatMap(({ aheadMs }) => aheadMs ?? [])
+  if (first === undefined || second === undefined) return false
+  return Math.min(Math.abs(first), Math.abs(second)) > MAX_SKEW_MS && Math.abs(first - second) <= MAX_SKEW_MS
+}
+
 /** A hub whose clock agrees with one peer is right. Without a third clock, either side may be wrong. */
 function clock({ peers: others }: Facts): Problem | undefined {
   const timed = others.filter(({ aheadMs }) => aheadMs !== undefined)
@@ -53,15 +62,15 @@ function clock({ peers: others }: Facts): Problem | undefined {
   if (timed.length === 0 || gapMs < CLOCK_WARNING_MS) return undefined
   const nearest = timed.find(({ aheadMs }) => Math.abs(aheadMs!) === gapMs)!
   const direction = nearest.aheadMs! < 0 ? 'ahead of' : 'behind'
-  const isRisk = gapMs >= CLOCK_RISK_MS
+  const isRisk = gapMs > MAX_SKEW_MS
   const other = timed.length === 1 ? `the clock of ${nearest.name}` : 'the clocks of the other hubs'
-  const effect = isRisk ? ', so the servers may refuse their certificates' : ''
+  const effect = gapMs >= CLOCK_RISK_MS ? ', so the servers may refuse their certificates' : ''
   return {
     key: 'clock',
     check: 'clock',
     cause: `the hub's clock is ${roughly(gapMs)} ${direction} ${other}${effect}`,
     remedy: 'synchronize the clocks of all hubs, for example with NTP',
-    harm: isRisk ? Harm.clock : Harm.none,
+    harm: gapMs >= CLOCK_RISK_MS || isClockOutvoted(others) ? Harm.clock : Harm.none,
     isRisk,
     graceMs: 3_000,
   }

@@ -71,10 +71,6 @@ export class PeerTalk {
     })
   }
 
-  askOthers(): Promise<Seen[]> {
-    return Promise.all(this.others.map(async peer => (await this.ask(peer)).seen))
-  }
-
   async ask(peer: Peer): Promise<PeerAnswer> {
     const askedAtMs = nodeClock.wallMs()
     const { answer, error } = await this.#read(peer)

@@ -1,5 +1,6 @@
 import { codeOf, nodeClock, nodeNetwork, sleep, type Endpoint } from '@conclave/core'
 import type { HealthReport, HubPeers, PeerFacts } from '../health/facts.ts'
+import type { Seen } from './founding.ts'
 import { nodeIdOf, portOf, type Peer } from './peer-list.ts'
 import type { PeerTalk } from './peer-talk.ts'
 
@@ -41,19 +42,27 @@ export class PeerWatch implements HubPeers {
     const repeat = async (look: () => Promise<number>): Promise<never> => {
       for (;;) await sleep(nodeClock, await look(), signal)
     }
-    const looks = this.#talk.others.flatMap(peer => [() => this.#ask(peer), () => this.#knock(peer)])
+    const looks = this.#talk.others.flatMap(peer => [
+      () => this.#ask(peer).then(() => ROUND_MS),
+      () => this.#knock(peer),
+    ])
     for (const look of [...looks, () => this.#askSelf()])
       repeat(look).catch((error: unknown) => {
         if (!signal.aborted) throw error
       })
   }
 
-  async #ask(peer: Peer): Promise<number> {
+  /** Asks both peers now. */
+  askAll(): Promise<Seen[]> {
+    return Promise.all(this.#talk.others.map(peer => this.#ask(peer)))
+  }
+
+  async #ask(peer: Peer): Promise<Seen> {
     const { seen, ...facts } = await this.#talk.ask(peer)
     const failure = seen.problem && (seen.refusal?.message ?? `the hub ${peer.name} ${seen.problem}`)
     const isMismatch = seen.problem !== undefined && seen.isMismatch
     this.#facts.set(peer, { name: peer.name, nodeId: nodeIdOf(peer), failure, isMismatch, ...facts })
-    return ROUND_MS
+    return seen
   }
 
   async #askSelf(): Promise<number> {

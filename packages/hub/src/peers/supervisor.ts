@@ -13,6 +13,7 @@ import {
   type Logger,
 } from '@conclave/core'
 import type { HubEnsemble, HubLimits, ServerSupervisor } from '../ensemble/hub-ensemble.ts'
+import { ClockVoteMachine } from './clock-vote-machine.ts'
 import { nextStep, type Seen, type Step } from './founding.ts'
 import { planMemory } from './memory-plan.ts'
 import { PeerFolder } from './peer-folder.ts'
@@ -31,6 +32,8 @@ const RESTART_MS = 600
 /** A server that ends so often without having served will not start. */
 const MAX_FAILED_STARTS = 3
 const FULL_DISK: ReadonlySet<string | undefined> = new Set(['ENOSPC', 'EDQUOT'])
+const WRONG_CLOCK =
+  'this hub runs no server, because its clock is more than a minute from the clocks of both other hubs: correct the clock'
 
 export interface SupervisorOptions extends PeerServerOptions {
   /** The caller has the lock of this folder. */
@@ -73,6 +76,7 @@ class Supervisor implements ServerSupervisor {
   readonly #folder: PeerFolder
   readonly #talk: PeerTalk
   readonly #mark: StoreMark
+  readonly #clockVote = new ClockVoteMachine()
   readonly #closing = new AbortController()
   #listener: Listener | undefined
   #failedStarts = 0
@@ -149,7 +153,7 @@ class Supervisor implements ServerSupervisor {
       const end = await this.#watch(step === 'join')
       this.isDown = true
       await server.kill()
-      if (end === 'stuck') continue
+      if (end === 'stuck' || end === 'wrongClock') continue
       // Java ends without a word if the disk is full, and the room may be back already.
       const reason = server.lastError ?? 'its log names no error; the disk may have been full'
       const isDiskAtFault = end === 'failedWrite' || (await this.#folder.whyUnwritable()) !== undefined
@@ -196,6 +200,7 @@ class Supervisor implements ServerSupervisor {
       for (const { refusal } of others) if (refusal !== undefined) throw refusal
       const step = this.#decide(others)
       if (step.type === 'refuse') throw new UsageError(`this hub is refused: ${step.reason}`)
+      if (this.#mustStayOut()) continue
       const isNew = step.type === 'adopt' || (step.type === 'found' && !this.#options.hasBackup)
       const reason =
         step.type === 'wait' ? step.reason : isNew ? await this.#mark.obstacle(signal) : undefined
@@ -206,7 +211,7 @@ class Supervisor implements ServerSupervisor {
   }
 
   /** Resolves when the server has ended or must end. An empty server is stuck if it can no longer join. */
-  async #watch(isJoining: boolean): Promise<'ended' | 'stuck' | 'failedWrite'> {
+  async #watch(isJoining: boolean): Promise<'ended' | 'stuck' | 'failedWrite' | 'wrongClock'> {
     let [isStuck, askedAtMs, touchedAtMs] = [false, nodeClock.nowMs(), nodeClock.nowMs()]
     const onFailure = (error: unknown): void =>
       this.#say(`the files of the hub's ZooKeeper cannot be renewed: ${messageOf(error)}`)
@@ -222,6 +227,7 @@ class Supervisor implements ServerSupervisor {
       await sleep(nodeClock, TICK_MS, this.#closing.signal)
       if (this.#refusal !== undefined) throw this.#refusal
       if (this.server.hasFailedToWrite()) return 'failedWrite'
+      if (this.#mustStayOut()) return 'wrongClock'
       if (nodeClock.nowMs() >= touchedAtMs + TOUCH_EVERY_MS) {
         touchedAtMs = nodeClock.nowMs()
         this.server.keepInTouch().catch(onFailure)
@@ -235,9 +241,15 @@ class Supervisor implements ServerSupervisor {
 
   /** Each server holds all znodes, so the smallest hub sets the limits. */
   async #ask(): Promise<readonly Seen[]> {
-    const others = await this.#talk.askOthers()
+    const others = await this.peers.askAll()
     this.limits = planMemory(Math.min(this.#options.memoryBytes, ...this.#talk.memoryBytes.values()))
     return others
+  }
+
+  #mustStayOut(): boolean {
+    const isOut = this.#clockVote.step(this.peers.others, !this.isDown, nodeClock.nowMs())
+    if (isOut) this.#say(WRONG_CLOCK)
+    return isOut
   }
 
   #decide(others: readonly Seen[]): Step {
