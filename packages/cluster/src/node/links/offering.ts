@@ -2,14 +2,15 @@ import { Backoff, type Clock, type Platform, type Timer } from '@conclave/core'
 
 /** A leader gives some tasks of an unlinked worker away after one second. */
 const RECONNECT_BACKOFF = { baseMs: 20, maxMs: 500 }
-const CHECK_MS = 1_000
+/** The checks are frequent while there is no link, so that no block can hide between two of them. */
+const CHECK_MS = { linked: 1_000, unlinked: 100 }
 /**
  * A check that is this late shows that the process was blocked. The watchdog ends the worker's link after
  * such a block.
  */
-const LATE_MS = 500
+const LATE_MS = 300
 /** A takeover is over after this many checks. */
-const PATIENT_CHECKS = 2
+const PATIENT_CHECKS = 20
 
 /** Opens a link, and returns the function that closes it. */
 export type Offer = (onClose: (error?: Error) => void) => () => void
@@ -44,13 +45,14 @@ export function watchLink(
   onChange: (isLeaderless: boolean) => void,
 ): () => void {
   let unlinkedChecks = 0
-  let checkedAtMs = clock.nowMs()
+  let dueAtMs = clock.nowMs()
   let timer: Timer
   const check = (): void => {
     // A process that was blocked has had no time to link.
-    const wasBlocked = clock.nowMs() - checkedAtMs > CHECK_MS + LATE_MS
-    checkedAtMs = clock.nowMs()
-    timer = clock.setTimer(CHECK_MS, check)
+    const wasBlocked = clock.nowMs() > dueAtMs + LATE_MS
+    const delayMs = isLinked() ? CHECK_MS.linked : CHECK_MS.unlinked
+    dueAtMs = clock.nowMs() + delayMs
+    timer = clock.setTimer(delayMs, check)
     if (isLinked()) {
       if (unlinkedChecks > PATIENT_CHECKS) onChange(false)
       unlinkedChecks = 0
