@@ -2,6 +2,7 @@ import { eventually } from '@conclave/testing'
 import { context, createTraceState, propagation, SpanStatusCode, trace } from '@opentelemetry/api'
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks'
 import { BasicTracerProvider, InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-base'
+import { batched } from 'conclave'
 import { traceQueues } from 'conclave/opentelemetry'
 import { afterAll, beforeAll, beforeEach, expect, test, vi } from 'vitest'
 import { TaskCluster } from '../cluster/support/task-cluster.ts'
@@ -160,4 +161,22 @@ test.each(
       attributes: { 'conclave.attempt.end': 'failed', 'error.type': 'TaskTimeoutError' },
     },
   ])
+})
+
+test('traces - a batch has a trace of its own, with links to its attempts', async () => {
+  const queue = scene.cluster.queue('rows')
+  const save = batched(rows => rows.map(() => trace.getActiveSpan()!.spanContext().spanId), {
+    size: 2,
+    waitMs: 60_000,
+  })
+  const startup = trace.setSpan(context.active(), tracerProvider.getTracer('user').startSpan('startup'))
+  await using _worker = await context.with(startup, () => queue.work({ save }))
+  const tasks = [await queue.add('save', 1), await queue.add('save', 2)]
+  const [activeId] = await Promise.all(tasks.map(task => task.result()))
+  const named = (name: string) => exporter.getFinishedSpans().filter(span => span.name === name)
+  const [batch] = named('batch rows')
+  expect([batch!.spanContext().spanId, batch!.parentSpanContext]).toEqual([activeId, undefined])
+  expect(batch!.links.map(link => link.context)).toEqual(
+    named('process rows').map(span => span.spanContext()),
+  )
 })

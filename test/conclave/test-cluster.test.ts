@@ -1,5 +1,5 @@
 import { leakGuard } from '@conclave/testing'
-import { connectCluster } from 'conclave'
+import { batched, connectCluster } from 'conclave'
 import { testCluster, type TestCluster } from 'conclave/testing'
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest'
 
@@ -11,6 +11,21 @@ describe('test cluster', () => {
   let local: TestCluster
   beforeAll(async () => void (local = await testCluster({ tasks })))
   afterAll(() => local.close())
+
+  test('a skip ends the wait of a batch', async () => {
+    const queue = local.cluster.queue('batches')
+    const seen: number[][] = []
+    await using _worker = await queue.work({
+      save: batched((rows: number[]) => void seen.push(rows), { waitMs: HOUR }),
+    })
+    await queue.add('save', 1)
+    await local.skip(HOUR / 2)
+    await queue.add('save', 2)
+    await local.settle()
+    expect(seen).toEqual([])
+    await local.skip(HOUR / 2)
+    expect(seen).toEqual([[1, 2]])
+  })
 
   test('a skip ends the delays within it, and keeps their outcomes', async () => {
     const queue = local.cluster.queue('delays')

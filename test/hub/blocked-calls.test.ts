@@ -69,3 +69,28 @@ test.concurrent('a block beyond maxBlockedMs moves its call to another worker', 
   await cluster.queue('q').work({ run: (_, { attempt }) => attempt })
   expect(await answer).toBe(2)
 })
+
+test.concurrent('a row of short blocks blames no hub', async ({ expect }) => {
+  await using scene = await hubScene()
+  await using worker = await startWorker(scene.url)
+  const queue = (await scene.connect()).queue('q')
+  const tasks = await queue.addMany(Array(8).fill({ task: 'block', input: 1_200 }))
+  await Promise.all(tasks.map(task => task.result()))
+  expect(worker.stdout).not.toMatch(BLAME)
+})
+
+test.concurrent('a frozen worker starts no task that has expired meanwhile', async ({ expect }) => {
+  await using scene = await hubScene()
+  await using worker = await startWorker(scene.url)
+  const cluster = await scene.connect()
+  await (await cluster.queue('q').add('block', 1)).result()
+  process.kill(worker.pid, 'SIGSTOP')
+  const [task, timer] = [
+    await cluster.queue('q').add('block', 1, { expiresInMs: 1_000 }),
+    await cluster.queue('unserved').add('block', 1, { expiresInMs: 1_200 }),
+  ]
+  await timer.result().catch(() => {})
+  process.kill(worker.pid, 'SIGCONT')
+  await expect(task.result()).rejects.toMatchObject({ error: { code: 'TASK_EXPIRED' } })
+  expect(runsOf(worker)).toEqual(['begins'])
+})

@@ -134,7 +134,7 @@ export type {
   WaitForOptions,
 } from './base/tasks/step-functions.ts'
 export { batched, type BatchOptions } from './node/handlers/batched.ts'
-export type { Batch } from './node/handlers/batcher.ts'
+export type { Batch } from './node/handlers/batch-run.ts'
 export { defineMiddleware, type TaskMiddleware } from './base/tasks/middleware.ts'
 export type {
   AttemptEvent,

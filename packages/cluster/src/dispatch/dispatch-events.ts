@@ -138,6 +138,7 @@ export interface Assignment {
   readonly isLazy?: true | undefined
   readonly isPaced?: true | undefined
   readonly isLimited?: true | undefined
+  readonly hasDeadlines?: true | undefined
   readonly interleaving?: Interleaving | undefined
 }
 

@@ -437,11 +437,13 @@ export class Dispatcher<Write> {
     const { store } = this.#options
     const { workerId, spec, items, begun } = assignment
     this.#news.flush()
+    const assignedAt = assignment.hasDeadlines && this.#links.momentOn(workerId)
     const inputs = store.inputsOf(
       spec.id,
       mapPacked(items, ([index]) => index),
     )
-    const send = (lines: readonly string[]): void => sendAssignment(this.#assignPorts, assignment, lines)
+    const send = (lines: readonly string[]): void =>
+      sendAssignment(this.#assignPorts, assignment, lines, assignedAt)
     if (begun === undefined)
       return inputs instanceof Promise
         ? this.#outbox.postWhen(workerId, inputs, send)

@@ -8,11 +8,13 @@ import type {
   ResultItem,
   WaitItem,
 } from '../base/link/messages.ts'
+import { elapsedMs, momentOf, type Moment } from '../base/link/moment.ts'
 import type { WorkerLink } from '../base/link/worker-link.ts'
 import { RETURNED, type AttemptResult } from '../base/tasks/outcome.ts'
 import { decodeQueuedInput } from '../base/tasks/queued-input.ts'
 import { holdsOthers, postponementOf } from '../base/tasks/retry-later.ts'
 import { Interleaver } from './interleaver.ts'
+import { processMs } from './permit/thread-permit.ts'
 import { ProgressReports } from './progress-reports.ts'
 import type { Attempt, AttemptOutcome, AttemptSpec, AttemptStart } from './run-events.ts'
 import { timeLeftFor, type StopTerms } from './permit/stop-terms.ts'
@@ -20,6 +22,9 @@ import type { TaskRunner } from './task-runner.ts'
 import type { AttemptWait, StepLine } from './thread-messages.ts'
 import type { WorkerEffect, WorkerEvent } from './worker-events.ts'
 import { WorkerMachine } from './worker-machine.ts'
+
+/** If an assignment seems older than this, the leader's reading of the worker's clocks may be outdated. */
+const USUAL_DELAY_MS = 20
 
 /** The link to a leader. */
 export type LinkToLeader = Pick<WorkerLink, 'send' | 'close' | 'answersPings'>
@@ -33,6 +38,7 @@ type Runner = Pick<
 export class Assignments {
   readonly progress: ProgressReports
   readonly #runner: Runner
+  readonly #clock: Clock
   readonly #machine = new WorkerMachine()
   readonly #steps: MachineRunner<WorkerEvent, WorkerEffect>
   readonly #left = deferred<void>()
@@ -55,6 +61,7 @@ export class Assignments {
 
   constructor(runner: Runner, clock: Clock) {
     this.#runner = runner
+    this.#clock = clock
     this.progress = new ProgressReports({
       clock,
       send: reports => this.#sendLines('progress', reports),
@@ -118,6 +125,10 @@ export class Assignments {
     this.#runner.tellRelinked()
     this.onWaits([...this.#waits.values()])
     for (const onPong of this.#pings.splice(0)) this.ping(onPong)
+  }
+
+  reportClock(): void {
+    this.#leader?.send({ type: 'clock', sentAt: momentOf(this.#clock) })
   }
 
   /** Without a link, the ping waits for the next leader. */
@@ -275,6 +286,14 @@ export class Assignments {
     this.tellTerms()
   }
 
+  /** A freeze or a slow network may have delayed the assignment, so its arrival says nothing about its age. */
+  #toProcessMs(assignedAt: Moment): number {
+    const nowMs = processMs()
+    const ageMs = elapsedMs(assignedAt, momentOf(this.#clock))
+    if (ageMs > USUAL_DELAY_MS) this.reportClock()
+    return nowMs - Math.max(0, ageMs)
+  }
+
   #onAssign(message: LeaderMessage & { readonly type: 'assign' }, inputs: readonly string[]): void {
     const {
       jobId,
@@ -299,6 +318,7 @@ export class Assignments {
       attempts: message.attempts,
       isPaced: message.isPaced,
       isAtMostOnce: message.isAtMostOnce,
+      assignedAtMs: message.assignedAt && this.#toProcessMs(message.assignedAt),
       fencingToken: BigInt(fencingToken),
       leaderToken: this.#leaderToken,
     }

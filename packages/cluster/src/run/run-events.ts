@@ -28,6 +28,8 @@ export interface AttemptSpec {
   readonly isPaced?: true | undefined
   /** See the message `assign`. */
   readonly isAtMostOnce?: true | undefined
+  /** By `processMs`. `QueuedExtras.expiresInMs` counts from this time. */
+  readonly assignedAtMs?: number | undefined
   readonly fencingToken: bigint
   readonly leaderToken: bigint
 }
@@ -133,6 +135,8 @@ export type RunEvent =
     }
   /** The thread has aborted this attempt as if it had got `cutOff`. */
   | { readonly type: 'attemptStopped'; readonly thread: number; readonly id: number }
+  /** See the message `timeout`. */
+  | { readonly type: 'timeoutChanged'; readonly thread: number; readonly id: number; readonly leftMs: number }
   /** The thread has begun or ceased to open its resources. */
   | { readonly type: 'threadOpening'; readonly thread: number; readonly isOver: boolean }
   /** Other code has thrown such an error, so the state of the thread is unknown. */

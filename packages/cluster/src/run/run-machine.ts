@@ -155,6 +155,8 @@ export class RunMachine implements Machine<RunEvent, RunEffect> {
         return this.#abort(thread, event.id, 'crashed', event.failure)
       case 'attemptStopped':
         return this.#abort(thread, event.id, 'cutOff')
+      case 'timeoutChanged':
+        return thread.moveTimeout(event.id, this.#nowMs + event.leftMs)
       case 'threadOpening':
         return event.isOver ? thread.opened(this.#nowMs) : thread.opening()
       case 'threadTainted':

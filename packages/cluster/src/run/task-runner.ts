@@ -331,6 +331,8 @@ export class TaskRunner {
         return this.#permits.grant()
       case 'stopped':
         return this.step({ type: 'attemptStopped', thread, id: report.id })
+      case 'timeout':
+        return this.step({ type: 'timeoutChanged', thread, id: report.id, leftMs: report.leftMs })
       case 'strayed':
         return this.#options.logger.log('warn', 'a task has parked while it awaited work outside of a step', {
           task: report.task,

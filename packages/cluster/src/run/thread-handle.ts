@@ -33,6 +33,7 @@ export type ThreadReport = Extract<
       | 'needsPermit'
       | 'stopped'
       | 'calling'
+      | 'timeout'
       | 'program'
       | 'opening'
       | 'opened'

@@ -34,6 +34,8 @@ export interface Run {
   isBegun: boolean
   /** Never earlier than the true timeout. */
   timeoutAtMs: number
+  /** The attempt waits for its batch, which uses none of its timeout. */
+  isPaused?: boolean
   /** Set once its signal is aborted. What the task returns afterwards does not matter. */
   aborted: { readonly ending: Ending; readonly reason: AbortReason; readonly atMs: number } | undefined
   hasPrograms: boolean
@@ -181,8 +183,15 @@ export class ThreadLoad {
       if (run.isBegun) run.timeoutAtMs = nowMs + run.attempt.spec.timeoutMs
   }
 
-  isOverdue({ timeoutAtMs }: Run, nowMs: number): boolean {
-    return nowMs >= timeoutAtMs + (this.#isOpening ? OPENING_MS : 0)
+  moveTimeout(id: number, atMs: number): void {
+    const run = this.runs.get(id)
+    if (run === undefined) return
+    run.timeoutAtMs = atMs
+    run.isPaused = atMs === Infinity
+  }
+
+  isOverdue({ timeoutAtMs, isPaused }: Run, nowMs: number): boolean {
+    return isPaused !== true && nowMs >= timeoutAtMs + (this.#isOpening ? OPENING_MS : 0)
   }
 
   remove(id: number): Run {

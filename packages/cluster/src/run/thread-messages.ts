@@ -155,6 +155,8 @@ export type ThreadMessage =
   | { readonly type: 'needsPermit' }
   /** The thread has aborted this attempt, because its last `StopNotice` has run out. */
   | { readonly type: 'stopped'; readonly id: number }
+  /** What is left of the attempt's timeout. It is `Infinity` while the attempt waits for its batch. */
+  | { readonly type: 'timeout'; readonly id: number; readonly leftMs: number }
   /** See `AttemptSpec.isPaced`. */
   | { readonly type: 'calling'; readonly id: number }
   /** The attempt is about to start a program. */

@@ -22,6 +22,9 @@ export interface QueueTracingOptions {
 
 type Listeners = { readonly [Name in keyof QueueDiagnostics]: (message: QueueDiagnostics[Name]) => void }
 
+/** The span of each attempt, by its message. */
+const SPANS = new WeakMap<object, Span>()
+
 /**
  * Creates a span for each add to a queue, and a span with a link to it for each attempt. It serves only the thread that calls it,
  * so call it in producers and in a module of `threadImports`. Call the returned function to stop.
@@ -70,10 +73,39 @@ function traceAttempt(tracer: Tracer, attempt: QueueDiagnostics['conclave:queue:
     parent,
   )
   attempt.around = call => context.with(trace.setSpan(parent, span), call)
+  SPANS.set(attempt, span)
+  attempt.aroundBatch = (attempts, call) => traceBatch(tracer, attempt.queue, attempts, call)
   attempt.onEnded = ({ end, json }) => {
     span.setAttribute('conclave.attempt.end', end)
     if (end === 'failed' || end === 'unrecoverable') fail(span, (JSON.parse(json) as TaskError).name)
     else span.end()
+  }
+}
+
+/** A batch belongs to none of its tasks, so it starts a trace of its own. */
+async function traceBatch<T>(
+  tracer: Tracer,
+  queue: string,
+  attempts: readonly object[],
+  call: () => Promise<T>,
+): Promise<T> {
+  const links = attempts.flatMap(each => SPANS.get(each) ?? []).map(each => ({ context: each.spanContext() }))
+  const attributes = {
+    ...attributesOf('process', queue, undefined),
+    'messaging.batch.message_count': attempts.length,
+  }
+  const span = tracer.startSpan(
+    `batch ${queue}`,
+    { kind: SpanKind.CONSUMER, attributes, links },
+    ROOT_CONTEXT,
+  )
+  try {
+    const results = await context.with(trace.setSpan(ROOT_CONTEXT, span), call)
+    span.end()
+    return results
+  } catch (error) {
+    fail(span, error instanceof Error ? error.name : '_OTHER')
+    throw error
   }
 }
 

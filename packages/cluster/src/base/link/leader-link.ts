@@ -98,6 +98,7 @@ export class LeaderLink {
       case 'recalled':
       case 'leaving':
       case 'session':
+      case 'clock':
       case 'poolOpened':
       case 'poolResized':
       case 'poolClosed':

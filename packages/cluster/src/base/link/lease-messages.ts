@@ -1,6 +1,8 @@
 // The worker of a hub holds its exclusive tasks under a lease. It renews the lease on a link of its own, where no large input or
 // result can delay a renewal. That link ends with the worker's main link. docs/state-machines/lease.md has the rules.
 
+import type { Moment } from './moment.ts'
+
 /** The length of a lease, unless the hub has a `--worker-timeout`. */
 export const DEFAULT_LEASE_MS = 15_000
 
@@ -17,9 +19,6 @@ export interface LeaseTerms {
   /** The queues with a lease of their own, which is at least `leaseMs`. */
   readonly queues: readonly (readonly [queue: string, leaseMs: number])[]
 }
-
-/** A moment by both clocks of the worker. Its monotonic clock stands still while the machine is suspended. */
-export type Moment = readonly [nowMs: number, wallMs: number]
 
 export interface LeaseRequest {
   readonly type: 'renew'

@@ -4,6 +4,7 @@ import type { AttemptLog, TaskEvent } from '../tasks/task-event.ts'
 import type { WaitTarget } from '../tasks/task-wait.ts'
 import type { NodeReport } from '../members/node-report.ts'
 import type { LeaseOffer } from './lease-messages.ts'
+import type { Moment } from './moment.ts'
 
 /** While tasks wait for other tasks, a worker has at most twice its slots in running attempts, plus this many for nested waits. */
 export const LENT_DEPTH = 16
@@ -60,6 +61,8 @@ type LeaderBody =
       readonly isAtMostOnce?: true | undefined
       /** The tasks count towards a limit of concurrency. */
       readonly isLimited?: true | undefined
+      /** For tasks with deadlines: the earliest that the worker's own clocks can have shown at the assignment. */
+      readonly assignedAt?: Moment | undefined
       readonly interleaving?: Interleaving | undefined
       readonly items: readonly AssignedItem[]
     }
@@ -116,6 +119,8 @@ type WorkerBody =
   | { readonly type: 'progress'; readonly jobId: string; readonly items: readonly number[] }
   /** These running attempts have begun or ceased to wait for other tasks. Leaders of release 0.2.0 ignore this. */
   | { readonly type: 'waits'; readonly waits: readonly WaitItem[] }
+  /** Updates `WorkerIntroduction.sentAt`. Leaders before 0.7.0 ignore this. */
+  | { readonly type: 'clock'; readonly sentAt: Moment }
   /** See `LeaderContact`. */
   | { readonly type: 'stepPing' }
   /** The worker has obeyed a strict `recall`, and all messages before it. */
@@ -213,6 +218,8 @@ export interface WorkerIntroduction {
   readonly runsQueues?: boolean | undefined
   /** The worker sends `begun`. Absent for nodes before 0.5.0. */
   readonly reportsStarts?: true | undefined
+  /** The leader derives `assignedAt` from it, so deadlines need no synchronized clocks. Absent before 0.7.0. */
+  readonly sentAt?: Moment | undefined
   /** The worker has taken the leader's offer of a lease. */
   readonly holdsLease?: true | undefined
   readonly codeVersion?: string | undefined

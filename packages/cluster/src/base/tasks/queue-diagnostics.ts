@@ -26,6 +26,8 @@ export interface QueueDiagnostics {
     readonly trace: string | undefined
     /** Calls the task's function. */
     around?: <T>(call: () => T) => T
+    /** Calls the function of a batch. Only the first attempt of the batch is asked. */
+    aroundBatch?: <T>(attempts: readonly object[], call: () => Promise<T>) => Promise<T>
     onEnded?: (ending: Ending) => void
   }
 }

@@ -100,6 +100,7 @@ export class Batches {
         isLazy,
         isPaced,
         isLimited: entry.backlog.isLimited === true || undefined,
+        hasDeadlines: entry.backlog.hasDeadlines === true || undefined,
         interleaving: isInterleaved ? { sequence, total: delivery.count } : undefined,
       }
     })

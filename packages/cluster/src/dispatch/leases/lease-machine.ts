@@ -3,7 +3,8 @@
 // count each lease from the moment at which it took office.
 
 import { assert, type Machine } from '@conclave/core'
-import { leaseMsOf, type LeaseRequest, type LeaseTerms, type Moment } from '../../base/link/lease-messages.ts'
+import { leaseMsOf, type LeaseRequest, type LeaseTerms } from '../../base/link/lease-messages.ts'
+import type { Moment } from '../../base/link/moment.ts'
 import type { Lapse } from '../ownership/worker-node.ts'
 import type { LeaseRecord } from './lease-record.ts'
 

@@ -1,5 +1,6 @@
 import { batchesOf } from '../../base/link/link.ts'
 import type { LeaderMessage } from '../../base/link/messages.ts'
+import type { Moment } from '../../base/link/moment.ts'
 import type { TermTokens } from '../../base/znodes/term-tokens.ts'
 import type { Assignment } from '../dispatch-events.ts'
 
@@ -10,7 +11,12 @@ export interface AssignPorts {
 }
 
 /** Sends an assignment with its inputs, in as many messages as their size needs. */
-export function sendAssignment(ports: AssignPorts, assignment: Assignment, inputs: readonly string[]): void {
+export function sendAssignment(
+  ports: AssignPorts,
+  assignment: Assignment,
+  inputs: readonly string[],
+  assignedAt: Moment | undefined,
+): void {
   const { workerId, spec, timeoutMs, priority, fencingToken = 0n, items } = assignment
   const { isLent, isLazy, isPaced, interleaving } = assignment
   const { id: jobId, queue, task } = spec
@@ -36,6 +42,7 @@ export function sendAssignment(ports: AssignPorts, assignment: Assignment, input
         isPaced,
         isAtMostOnce: spec.hasOneAttempt || undefined,
         isLimited: assignment.isLimited,
+        assignedAt,
         interleaving: interleaving && {
           ...interleaving,
           sequence: interleaving.sequence.slice(start - lines.length, start),

@@ -16,6 +16,7 @@ import {
   type WorkerIntroduction,
   type WorkerMessage,
 } from '../../base/link/messages.ts'
+import type { Moment } from '../../base/link/moment.ts'
 import type { OfferedLinks } from '../../base/link/offered-links.ts'
 import { CUT_OFF_TIMEOUTS, type Presence } from '../../base/members/presence.ts'
 import type { UnreachableWorker } from '../../base/members/unreachable-workers.ts'
@@ -31,7 +32,7 @@ const DEFAULT_SESSION_TIMEOUT_MS = 10_000
 const RECONNECT_BACKOFF = { baseMs: 20, maxMs: 1_000 }
 
 /** The messages that concern the worker's tasks. */
-export type WorkMessage = Exclude<WorkerMessage, { readonly type: 'session' | 'events' }>
+export type WorkMessage = Exclude<WorkerMessage, { readonly type: 'session' | 'clock' | 'events' }>
 
 export interface WorkerLinksOptions {
   readonly platform: Platform
@@ -69,6 +70,8 @@ interface WorkerPeer {
   readonly patienceMs: number
   /** The process at the other end of the last link, or else the process in the registry. */
   process: MemberProcess | undefined
+  /** The last reading of the worker's clocks, and when it arrived. */
+  reading?: { readonly sentAt: Moment; readonly heardAtMs: number } | undefined
   link: LeaderLink | undefined
   isOpen: boolean
   hasLinked: boolean
@@ -162,6 +165,14 @@ export class WorkerLinks {
     return this.#peers.get(workerId)?.isOpen === true
   }
 
+  /** What the worker's clocks show now, at least. The error is the time that their last reading took to arrive. */
+  momentOn(workerId: string): Moment | undefined {
+    const reading = this.#peers.get(nodeIdOf(workerId))?.reading
+    if (reading === undefined) return undefined
+    const ageMs = this.#options.platform.clock.nowMs() - reading.heardAtMs
+    return [reading.sentAt[0] + ageMs, reading.sentAt[1] + ageMs]
+  }
+
   /** Returns `undefined` unless the worker is unreachable or silent, or has not linked yet. */
   outageOf(workerId: string): { readonly sinceMs: number; readonly sessionTimeoutMs: number } | undefined {
     const peer = this.#peers.get(workerId)
@@ -230,7 +241,12 @@ export class WorkerLinks {
   #onMessage(workerId: string, peer: WorkerPeer, message: WorkerMessage, lines: readonly string[]): void {
     if (!this.#isPresent(workerId, peer) || !peer.isOpen) return
     if (message.type === 'session') peer.process = { ...peer.process!, session: message.credentials }
+    else if (message.type === 'clock') this.#noteClock(peer, message.sentAt)
     else if (message.type !== 'events') this.#handler.onMessage(workerId, message, lines)
+  }
+
+  #noteClock(peer: WorkerPeer, sentAt: Moment | undefined): void {
+    peer.reading = sentAt ? { sentAt, heardAtMs: this.#options.platform.clock.nowMs() } : undefined
   }
 
   #onOpen(workerId: string, peer: WorkerPeer, introduction: WorkerIntroduction): void {
@@ -243,6 +259,7 @@ export class WorkerLinks {
     const { incarnation, hostProcess, credentials: session } = introduction
     peer.process = { nodeId: workerId, incarnation, endpoint: peer.endpoint, hostProcess, session }
     peer.backoff.reset()
+    this.#noteClock(peer, introduction.sentAt)
     this.#handler.onLinked(workerId, introduction)
     if (!peer.isUnreachable) return
     peer.isUnreachable = false

@@ -57,6 +57,15 @@ export class Holdings {
     return this.#table.isFinding || this.#table.foundAtMs === Infinity
   }
 
+  /** Whether a stopping hub should wait: a worker is closing, or may yet finish an exclusive task. */
+  get expectsReports(): boolean {
+    return this.workers.some(
+      worker =>
+        worker.isResponsive &&
+        (worker.isLeaving || worker.backlogIds.some(id => this.#hasExclusive(worker, id))),
+    )
+  }
+
   get workers(): WorkerLoad[] {
     return [...this.#table.workers.values()]
   }

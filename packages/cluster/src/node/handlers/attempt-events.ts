@@ -31,7 +31,7 @@ export class AttemptEvents implements AttemptObserver {
 
   onEnded(attempt: RunningAttempt, { end, json, runMs }: ThreadOutcome): void {
     const { isAborted, settledWith, spec } = attempt
-    if (isAborted) return
+    if (isAborted || (end === 'returned' && !attempt.isCalled)) return
     // A handler that blocks the thread ends before its abort arrives.
     if (runMs > spec.timeoutMs) return this.onAborted(attempt, 'timeout')
     if (end === 'succeeded') {

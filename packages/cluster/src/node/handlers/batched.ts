@@ -1,13 +1,14 @@
 import { realClock, UsageError } from '@conclave/core'
 import { AMOUNT, checkByRules, DELAY, type Rules } from '../../base/tasks/option-rules.ts'
 import type { TaskContext } from '../../base/tasks/task.ts'
-import { Batcher, type Batch, type BatchTerms } from './batcher.ts'
+import type { Batch } from './batch-run.ts'
+import { Batcher, type BatchTerms } from './batcher.ts'
 
 /** The options of `batched`. */
 export interface BatchOptions {
   /** The most tasks in one batch, up to 10,000. Default 100. */
   readonly size?: number | undefined
-  /** How long a batch waits for further tasks. A task waits for at most half of its `timeoutMs`. Default 50. */
+  /** How long a batch waits for further tasks. A task waits for at most half of its `timeoutMs`, or of the time to its deadline. Default 50. */
   readonly waitMs?: number | undefined
 }
 
@@ -22,9 +23,9 @@ const RULES: Rules<BatchOptions> = {
 const TERMS = new WeakMap<object, BatchTerms>()
 
 /**
- * Makes a handler for `queue.work` that gets the inputs of several tasks at once. The worker runs `size` times `concurrency` tasks.
+ * Makes a handler for `queue.work` that gets the inputs of several tasks at once. The worker runs up to `concurrency` batches.
  * `run` returns nothing, or a list with the result of each task, in which an `Error` fails that task. If `run` throws or returns an `Error`, all tasks of
- * the batch fail. Each task has its own attempts. Throws `UsageError`.
+ * the batch fail. Each task has its own attempts, and its last retry runs alone. Throws `UsageError`.
  *
  * @example
  * await cluster.queue('clicks').work({ save: batched(clicks => console.log(clicks.length), { size: 500 }) })

@@ -14,7 +14,7 @@ import { ThreadMemory } from '../../run/thread-memory.ts'
 import type { ThreadCommand } from '../../run/thread-messages.ts'
 import { AttemptHost } from '../../run/thread/attempt-host.ts'
 import type { RunningAttempt } from '../../run/thread/attempt.ts'
-import { attemptScope } from '../../run/thread/current-attempt.ts'
+import { runIsolated } from '../../run/thread/current-attempt.ts'
 import type { ThreadResources } from '../../run/thread/resources.ts'
 import type { CloseWorkerOptions, QueueWorker, QueueWorkerEvents } from '../../base/tasks/queue-worker.ts'
 import { AttemptEvents } from './attempt-events.ts'
@@ -73,6 +73,7 @@ export class HandlerWorker implements QueueWorker {
     this.#options = options
     this.#concurrency = options.concurrency
     this.#batcher = options.handlers.useBatcher(options.connection.platform.clock)
+    this.#batcher?.limit(options.concurrency)
   }
 
   /** Each task of a batch has a slot. */
@@ -87,6 +88,7 @@ export class HandlerWorker implements QueueWorker {
   set concurrency(count: number) {
     checkConcurrency(count)
     this.#concurrency = count
+    this.#batcher?.limit(count)
     if (this.#closing === undefined)
       this.#options.node.tell('change', this.#options.name, { slots: this.#slots })
   }
@@ -121,6 +123,7 @@ export class HandlerWorker implements QueueWorker {
       tasks: handlers,
       handlers,
       claim,
+      clock: this.#options.connection.platform.clock,
       send: message => own.postMessage(message),
       observer: new AttemptEvents(this.#events),
     })
@@ -159,7 +162,7 @@ export class HandlerWorker implements QueueWorker {
     }
     return event => {
       try {
-        const returned = attemptScope.run(undefined, listener, event)
+        const returned = runIsolated(undefined, () => listener(event))
         if (returned !== undefined) Promise.resolve(returned).catch(report)
       } catch (error) {
         report(error)

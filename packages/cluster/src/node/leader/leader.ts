@@ -1,4 +1,4 @@
-import { isRecord, withFields, type Clock, type Endpoint, type Network } from '@conclave/core'
+import { isRecord, sleep, withFields, type Clock, type Endpoint, type Network } from '@conclave/core'
 import type { ServiceInstance } from '@conclave/discovery'
 import type { DeathWatch } from '../../base/death/death-watch.ts'
 import { ModuleClaimWriter } from '../../dispatch/module-claim-writer.ts'
@@ -27,6 +27,10 @@ import { FencedValue } from '../../base/znodes/fenced-value.ts'
 import { awaitRestore } from '../../base/znodes/restoring.ts'
 import type { TermTokens } from '../../base/znodes/term-tokens.ts'
 import type { TaskId, Ticket } from '../../base/tasks/task-id.ts'
+
+/** How long a stopping hub accepts results and goodbyes. It is just below the hub's `ANNOUNCE_MS`. */
+const WIND_DOWN_MS = 4_000
+const WIND_DOWN_POLL_MS = 100
 
 export interface LeaderOptions
   extends Term, Pick<TermStoreOptions, 'store' | 'storeUrl' | 'values' | 'sweepAfterMs'> {
@@ -194,8 +198,24 @@ export class Leader {
   /** Records the tasks of all workers, and lets them keep those through a restart of the only hub. No further task is assigned. */
   async announceStop(): Promise<void> {
     if (this.#dispatcher.holdings.isFinding) return
+    const untilMs = this.#clock.nowMs() + WIND_DOWN_MS
     const { nodeIds, isComplete } = await this.#dispatcher.recordWorkers()
+    this.queues?.sealLimits()
     await this.#leases.announceStop(nodeIds, isComplete ? this.#queues.termNumber() : undefined)
+    await this.#windDown(untilMs)
+  }
+
+  /**
+   * Waits for the workers that stop together with the hub. A task whose end this leader misses would block its key
+   * for the whole grace period.
+   */
+  async #windDown(untilMs: number): Promise<void> {
+    const { holdings } = this.#dispatcher
+    // The wait lasts one poll longer than the work, so that the last worker can leave the registry.
+    for (let wasBusy = holdings.expectsReports; wasBusy && this.#clock.nowMs() < untilMs;) {
+      wasBusy = holdings.expectsReports && this.#closing === undefined
+      await sleep(this.#clock, WIND_DOWN_POLL_MS)
+    }
   }
 
   /** Ends the term at once. */

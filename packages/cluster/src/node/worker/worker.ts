@@ -1,4 +1,4 @@
-import { uuid, withFields, type Logger, type Platform } from '@conclave/core'
+import { uuid, withFields, type Logger, type Platform, type Timer } from '@conclave/core'
 import { ownHostProcess } from '../../base/death/local-witness.ts'
 import type { HostProcess, SharedSession } from '../../base/members/member-process.ts'
 import { CallServer, MIN_CALL_SLOTS } from '../../calls/call-server.ts'
@@ -8,6 +8,7 @@ import {
   type LeaderMessage,
   type WorkerIntroduction,
 } from '../../base/link/messages.ts'
+import { momentOf } from '../../base/link/moment.ts'
 import type { LeaderHello, WorkerLink } from '../../base/link/worker-link.ts'
 import { RecentLogs } from '../../run/recent-logs.ts'
 import { NodeReporter, type NodeState } from '../../operations/observe/node-reporter.ts'
@@ -30,6 +31,9 @@ import { WorkerPermit, type NodeSession } from '../../run/permit/worker-permit.t
 import type { NodeHealth } from './node-health.ts'
 import { Pools } from './pools.ts'
 import type { WorkerLease } from '../../run/permit/worker-lease.ts'
+
+/** How often the leader gets a reading of the worker's clocks. They drift by a few milliseconds in this time. */
+const CLOCK_INTERVAL_MS = 60_000
 
 export interface WorkerOptions {
   readonly platform: Platform
@@ -74,6 +78,7 @@ export class Worker {
   readonly #runner: TaskRunner
   #code: LoadedCode | undefined
   #isClosed = false
+  #clockTimer: Timer | undefined
   /** Identifies this process. */
   readonly incarnation: string
   readonly hostProcess: HostProcess | undefined = ownHostProcess()
@@ -293,6 +298,7 @@ export class Worker {
   /** Stops at once. The leader assigns the worker's tasks to other workers. */
   async close(): Promise<void> {
     this.#isClosed = true
+    this.#clockTimer?.cancel()
     this.#permit.close()
     this.#assignments.close()
     await Promise.all([this.#runner.close(), ...this.pools.all.map(pool => pool.close())])
@@ -318,6 +324,7 @@ export class Worker {
       hostProcess: this.hostProcess,
       credentials: session(),
       reportsStarts: true,
+      sentAt: momentOf(this.#options.platform.clock),
       holdsLease: lease && offer && true,
       runsQueues: knowsPools || queueSlots === undefined,
       queues: queueSlots && [CALLS_QUEUE],
@@ -342,6 +349,16 @@ export class Worker {
     this.#permit.onLinked()
     this.#assignments.onOpen()
     this.pools.onOpen()
+    this.#planClockReport()
+  }
+
+  #planClockReport(): void {
+    const report = (): void => {
+      this.#assignments.reportClock()
+      if (this.isLinked) this.#planClockReport()
+    }
+    this.#clockTimer?.cancel()
+    this.#clockTimer = this.#options.platform.clock.setTimer(CLOCK_INTERVAL_MS, report, { unref: true })
   }
 
   onMessage(link: WorkerLink, message: LeaderMessage, lines: readonly string[]): void {

@@ -102,6 +102,7 @@ export class QueueService {
   #news: QueueEffect | undefined
   #timer: Timer | undefined
   #timerAtMs = Infinity
+  #maxAborts = Infinity
 
   constructor(options: QueueServiceOptions) {
     const { term, store, dispatch, ledger, position, foldLimits, signal } = options
@@ -169,7 +170,11 @@ export class QueueService {
       onChange,
     })
     if (clock instanceof SkippingClock)
-      clock.attach({ outlook: () => machine.outlook(stalls()), skip: ms => this.skip(ms), signal })
+      clock.attach({
+        outlook: heldCount => machine.outlook(stalls(), heldCount),
+        skip: ms => this.skip(ms),
+        signal,
+      })
     signal.addEventListener('abort', () => {
       this.#timer?.cancel()
       this.#links.close()
@@ -201,6 +206,14 @@ export class QueueService {
   keepBegun(backlogId: string, begun: Begun): Promise<void> {
     this.machine.keepBegun(backlogId, begun)
     return this.durable()
+  }
+
+  /**
+   * Call this when a stopping hub has recorded the workers' tasks. Nothing would tell the next leader that a task
+   * which is cancelled later still counts towards a limit. So that commit and all later commits are not written.
+   */
+  sealLimits(): void {
+    this.#maxAborts = this.machine.limitedAborts
   }
 
   recordSteps(workerId: string, ticket: Ticket, requests: string): void {
@@ -302,6 +315,7 @@ export class QueueService {
     const { store, dispatch, term } = this.#options
     switch (effect.type) {
       case 'commit':
+        if (this.machine.limitedAborts > this.#maxAborts) return
         return void (
           effect.commit.needsServerTime ? this.#commitAndCompare(effect.commit) : store.commit(effect.commit)
         )

@@ -21,6 +21,7 @@ import type { Ticket } from '../../base/tasks/task-id.ts'
 import type { Tenure } from '../../base/tasks/tenure.ts'
 import type { KindEntry } from '../ledger/catalogue/catalogue.ts'
 import { FIRST_ROW, NONE, type Row } from '../ledger/structures/columns.ts'
+import { EXPIRED } from '../model/expired.ts'
 import { Phase, type Track } from '../ready/ready-tasks.ts'
 import { effectivePriority } from '../ready/turns.ts'
 import { noteAttempt, type AttemptReport } from '../rules/tasks/attempt-notes.ts'
@@ -39,7 +40,7 @@ const AVERAGE_WEIGHT = 0.1
 /** How many tasks one step of the dispatcher may fail. */
 const MAX_REFUSED = 1_000
 /** The time that a lost task needs to start on another worker. That takes a commit and a message. */
-const RESTART_MS = 500
+const RESTART_MS = 1_000
 
 /** While the nodes get a renamed file one by one, the name of its task is ambiguous. Flows wait this long for the last node. */
 const ROLLOUT_MS = 3_600_000
@@ -246,6 +247,9 @@ export class KindBacklog implements Backlog {
       if (isInterrupted({ end, json })) {
         this.#begin(row, runMs)
         this.#giveUp(row, { workerId, codeVersion, log }, json)
+        // A worker sees a deadline pass slightly early. The task must not start twice in the time that remains.
+        if (json === EXPIRED && this.isAtMostOnce(ticket) && state.tasks.deadlineOf(row) < Infinity)
+          state.ready.delay(row, Infinity)
       } else if (reportsStarts === true && state.ready.phaseOf(row) === Phase.running)
         this.#giveUp(row, { workerId, codeVersion })
       else this.#putBack(row)

@@ -18,11 +18,13 @@ export interface QueueOutlook {
   readonly dueInMs: number
 }
 
+/** `heldCount` tasks wait for their batches to fill, which takes only time. */
 export function outlookOf(
   state: QueueState,
   shelving: Shelving,
   backlogs: ReadonlyMap<KindEntry, KindBacklog>,
   stalls: ReadonlyMap<string, string | undefined>,
+  heldCount: number,
 ): QueueOutlook {
   const { ready, log, ports } = state
   const { tracks, timers, turns } = ready
@@ -30,10 +32,12 @@ export function outlookOf(
   let activity: string | undefined
   let stall: string | undefined
   let isLimited = false
+  const assignedOf = (phases: Int32Array): number => phases[Phase.held]! + phases[Phase.running]!
+  const isWorking = [...tracks.values()].reduce((sum, { phases }) => sum + assignedOf(phases), 0) > heldCount
   for (const [entry, { phases }] of tracks) {
     const canStart = backlogs.get(entry)!.readyCount() > 0
     const reason = canStart ? stalls.get(entry.id) : undefined
-    if (phases[Phase.held]! + phases[Phase.running]! > 0 || (canStart && reason === undefined))
+    if ((isWorking && assignedOf(phases) > 0) || (canStart && reason === undefined))
       activity ??= `the task '${entry.kind.task}' in the queue '${entry.kind.queue}'`
     stall ??= reason
     isLimited ||= !entry.queue.settings.isPaused && phases[Phase.ready]! + phases[Phase.suspect]! > 0

@@ -416,8 +416,13 @@ export class QueueMachine {
   }
 
   /** `stalls` tells why no node can run the tasks of each backlog. */
-  outlook(stalls: ReadonlyMap<string, string | undefined>): QueueOutlook {
-    return outlookOf(this.#state, this.shelving, this.#backlogs, stalls)
+  outlook(stalls: ReadonlyMap<string, string | undefined>, heldCount: number = 0): QueueOutlook {
+    return outlookOf(this.#state, this.shelving, this.#backlogs, stalls, heldCount)
+  }
+
+  /** See `RunningAttempts.limitedAborts`. */
+  get limitedAborts(): number {
+    return this.#state.running.limitedAborts
   }
 
   validate(): void {

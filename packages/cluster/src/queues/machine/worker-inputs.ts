@@ -31,6 +31,7 @@ export function inputsOf(state: AdmissionState, tickets: readonly Ticket[]): Wor
     const { trace, journal, parentId, key, dedupKey, debounceKey, ownId, restarts, epoch } =
       tasks.details[row] ?? {}
     const inlineBytes = parentId === undefined ? undefined : inlineBytesForChild(state, row, parentId)
+    const deadlineMs = tasks.deadlineOf(row)
     const extras = {
       addedAtMs,
       maxAttempts,
@@ -47,6 +48,7 @@ export function inputsOf(state: AdmissionState, tickets: readonly Ticket[]): Wor
       keepsLog,
       mayBeLost: (tasks.details[row]?.maxLosses ?? 0) > 0 || undefined,
       isLast: !mayRunAgain(tasks.optionsOf(row), tasks.details[row]) || undefined,
+      expiresInMs: deadlineMs === Infinity ? undefined : Math.ceil(deadlineMs - state.ports.now()),
     }
     return encodeQueuedInput({ taskId, input, extras })
   })

@@ -33,6 +33,8 @@ export class RunningAttempts {
   areWorkersFound: boolean
   /** The kinds of which an absent worker may have unrecorded tasks. */
   absentKinds: ReadonlySet<KindEntry> = new Set()
+  /** How many attempts under a concurrency limit this leader has aborted. */
+  limitedAborts = 0
   /** The zxid of the last commit that gave up an attempt. */
   fencingToken: bigint | undefined
   /** The attempts that follow their journals. `told` counts the ended entries that the worker has got. */
@@ -156,7 +158,9 @@ export class RunningAttempts {
       this.#log.write(['keep', name])
       this.#keeping.set(name, this.#log.open.serial)
     }
-    if (names.length === 0 && (queue.settings.concurrency ?? queue.settings.keyConcurrency) === undefined)
+    const isLimited = (queue.settings.concurrency ?? queue.settings.keyConcurrency) !== undefined
+    if (isLimited) this.limitedAborts++
+    if (names.length === 0 && !isLimited)
       return void this.#log.open.effects.push({ type: 'durable', resolve: () => stop('told') })
     const workerId = this.#workers.holderOf?.(backlogId, index)?.workerId
     const attempt: AbortedAttempt =

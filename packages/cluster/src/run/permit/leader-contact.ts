@@ -1,4 +1,5 @@
-import { deferred, nodeClock, realClock, type Deferred } from '@conclave/core'
+import { deferred, type Deferred } from '@conclave/core'
+import { stopwatch } from './thread-permit.ts'
 
 /** Half of the time for which a leader waits for a worker's link, before it gives the worker's tasks to others. */
 export const CONTACT_MS = 500
@@ -66,10 +67,4 @@ export class LeaderContact {
     this.link++
     this.#ageMs = () => Infinity
   }
-}
-
-/** The monotonic clock stands still while the machine is suspended. */
-function stopwatch(): () => number {
-  const [startMs, dateMs] = [realClock.nowMs(), nodeClock.wallMs()]
-  return () => Math.max(realClock.nowMs() - startMs, nodeClock.wallMs() - dateMs)
 }

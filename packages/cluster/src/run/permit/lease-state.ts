@@ -1,5 +1,6 @@
 import { crc32 } from 'node:zlib'
-import { leaseMsOf, type LeaseAnswer, type LeaseTerms, type Moment } from '../../base/link/lease-messages.ts'
+import { leaseMsOf, type LeaseAnswer, type LeaseTerms } from '../../base/link/lease-messages.ts'
+import { elapsedMs, type Moment } from '../../base/link/moment.ts'
 import { NO_GRACE, type LeaseLeft } from './stop-terms.ts'
 
 /**
@@ -47,13 +48,13 @@ export class LeaseState {
   }
 
   /** For how long the worker may rely on the lease of this queue. Without a queue, on the shortest lease. */
-  leftMs([nowMs, wallMs]: Moment, queue?: string): number {
+  leftMs(now: Moment, queue?: string): number {
     const leaseMs = usableMs(leaseMsOf(this.#terms, queue))
-    const ageMs = Math.max(nowMs - this.#sentAt[0], wallMs - this.#sentAt[1])
+    const ageMs = elapsedMs(this.#sentAt, now)
     const [sentAtMs, untilMs] = [this.#watchdog[SENT_AT]!, this.#watchdog[UNTIL]!]
     // If the terms have changed during the block, only the shortest lease is certain.
     const renewedUntilMs = this.#watchdog[TERMS] === this.#checksum ? sentAtMs + leaseMs : untilMs
-    return Math.max(leaseMs - ageMs, renewedUntilMs - wallMs)
+    return Math.max(leaseMs - ageMs, renewedUntilMs - now[1])
   }
 
   onAnswer(answer: LeaseAnswer, leaderToken: bigint): void {

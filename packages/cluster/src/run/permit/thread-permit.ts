@@ -19,6 +19,15 @@ export function processMs(): number {
   return Number(hrtime()) / 1e6
 }
 
+/** Returns a function that tells the time since this call. It also counts a suspension of the machine. */
+export function stopwatch(): () => number {
+  const [startMs, dateMs] = [realClock.nowMs(), nodeClock.wallMs()]
+  return () => Math.max(realClock.nowMs() - startMs, nodeClock.wallMs() - dateMs)
+}
+
+/** `wait`: ask again after `renewal`. `stale`: the attempt's session has expired. `late`: its deadline has passed. */
+export type Verdict = 'start' | 'wait' | 'stale' | 'late'
+
 interface ThreadPorts {
   ask(): void
   /** Aborts the running attempts for which the function returns `true`. */
@@ -53,9 +62,13 @@ export class ThreadPermit {
     return this.#answer !== undefined
   }
 
-  /** Whether the node got this attempt in a session that has expired. */
-  isStale(attemptId: number): boolean {
-    return attemptId <= this.#staleId
+  /** Call this immediately before the code of a task, a batch or a step starts. */
+  check({ id, spec }: Pick<Attempt, 'id' | 'spec'>, expiresInMs: number = Infinity): Verdict {
+    // A call does not come from the leader, so no other node takes it over.
+    if (spec.lane === 'call') return 'start'
+    if (id <= this.#staleId) return 'stale'
+    if (expiresInMs <= 0) return 'late'
+    return this.isValid ? 'start' : 'wait'
   }
 
   /** Resolves at the next word of the node, which may be a refusal. */

@@ -1,6 +1,7 @@
 import type { Clock, Connection, Timer } from '@conclave/core'
 import { LeaseLink } from '../../base/link/lease-link.ts'
-import type { LeaseOffer, Moment } from '../../base/link/lease-messages.ts'
+import type { LeaseOffer } from '../../base/link/lease-messages.ts'
+import { momentOf, type Moment } from '../../base/link/moment.ts'
 import { LeaseState } from './lease-state.ts'
 import type { LeaseLeft } from './stop-terms.ts'
 
@@ -97,8 +98,7 @@ export class WorkerLease {
   }
 
   get #now(): Moment {
-    const { clock } = this.#ports
-    return [clock.nowMs(), clock.wallMs()]
+    return momentOf(this.#ports.clock)
   }
 
   async #followSeat(linked: Linked): Promise<void> {

@@ -1,4 +1,4 @@
-import { onNextTurn, realClock, YoungMap } from '@conclave/core'
+import { onNextTurn, realClock, YoungMap, type Clock } from '@conclave/core'
 import { isLogWanted } from '../../base/tasks/attempt-log.ts'
 import { stampOf } from '../../base/tasks/job-stamp.ts'
 import { withMiddleware, type TaskMiddleware } from '../../base/tasks/middleware.ts'
@@ -15,7 +15,7 @@ import { ThreadMemory } from '../thread-memory.ts'
 import type { ThreadChunk, ThreadCommand, ThreadData, ThreadMessage } from '../thread-messages.ts'
 import { RunningAttempt, type ContextServices } from './attempt.ts'
 import { AttemptWaits } from './attempt-waits.ts'
-import { attemptScope, currentAttempt, currentStep } from './current-attempt.ts'
+import { currentAttempt, currentStep, runIsolated } from './current-attempt.ts'
 import type { LoadedTasks } from './load-tasks.ts'
 import { ThreadPermit } from '../permit/thread-permit.ts'
 import type { ThreadResources } from './resources.ts'
@@ -24,8 +24,8 @@ import { StepHost } from './step-host.ts'
 import { TaskOutput } from './task-output.ts'
 import { ThreadJobs } from './thread-jobs.ts'
 
-/** Ends the preparation of an attempt whose session has expired. */
-const STALE = new Error('the session has expired')
+/** Ends the preparation of an attempt that may not start any more. */
+const REFUSED = new Error('the attempt may not start')
 
 export interface HostOptions extends Pick<ThreadData, 'workerId' | 'isShared' | 'memory' | 'valuesFolder'> {
   readonly tasks: Pick<LoadedTasks, 'find' | 'nameOf'>
@@ -35,6 +35,8 @@ export interface HostOptions extends Pick<ThreadData, 'workerId' | 'isShared' | 
   readonly send: (message: ThreadMessage) => void
   /** Runs inside the middleware that the thread's modules have defined. */
   readonly middleware?: readonly TaskMiddleware[]
+  /** See `ContextServices.clock`. */
+  readonly clock?: Clock
   readonly observer?: AttemptObserver
   readonly claim?: StartGate | undefined
 }
@@ -102,12 +104,15 @@ export class AttemptHost {
       wakeNode: () => this.#wakeNodeSoon(),
       end: (attempt, ending) => this.#end(attempt, ending),
       nameOf: task => tasks.nameOf(task),
-      runStep: (attempt, step, run) => attemptScope.run({ attempt, step }, run),
+      runStep: (attempt, step, run) => runIsolated({ attempt, step }, run),
       currentStep,
     })
     this.#waits = new AttemptWaits(waits => send({ type: 'waits', waits }))
     this.#services = {
       output: this.output,
+      permit: this.#permit,
+      clock: data.clock ?? realClock,
+      send,
       steps,
       waits: this.#waits,
       nameIn: spec => handlers?.nameIn(spec) ?? functionNameOf(spec.task),
@@ -195,14 +200,14 @@ export class AttemptHost {
     const { input } = attempt
     const succeed = (json: string): void => this.#finish(attempt, { end: 'succeeded', json })
     const fail = (error: unknown): void => {
-      if (error === STALE) return this.#end(attempt, RETURNED)
+      if (error === REFUSED) return this.#end(attempt, RETURNED)
       attempt.settledWith = error
       this.#finish(attempt, failureOf(describeThrown(error)), error)
     }
     let result: string | Promise<string>
     this.#holders?.enter(attempt.id)
     try {
-      const isReady = this.#resources.areOpen && !isReference(input)
+      const isReady = this.#resources.areOpen && !isReference(input) && attempt.expiresInMs > 0
       result = isReady ? this.#call(attempt, input) : this.#prepareAndCall(attempt, input)
     } catch (error) {
       return fail(error)
@@ -225,10 +230,11 @@ export class AttemptHost {
     }
     const text = isReference(input) ? await this.#values.load(attempt.spec.ownerId, input) : input
     // Both can take long.
-    while (attempt.spec.lane !== 'call' && !this.#permit.isValid && !attempt.isAborted)
+    let verdict
+    while ((verdict = this.#permit.check(attempt, attempt.expiresInMs)) === 'wait' && !attempt.isAborted)
       await this.#permit.renewal()
     attempt.signal.throwIfAborted()
-    if (attempt.spec.lane !== 'call' && this.#permit.isStale(attempt.id)) throw STALE
+    if (verdict !== 'start') throw REFUSED
     this.#holders?.enter(attempt.id)
     try {
       return this.#call(attempt, text)
@@ -243,6 +249,7 @@ export class AttemptHost {
       const { tasks, handlers, middleware, observer } = this.#options
       const task = tasks.find(handlers?.nameIn(attempt.spec) ?? attempt.spec.task)
       const decoded = decodeValue(input)
+      attempt.isCalled = true
       attempt.calledWith = decoded
       observer?.onCalled(attempt)
       if (attempt.spec.isPaced) this.#send({ type: 'calling', id: attempt.id })
@@ -253,7 +260,7 @@ export class AttemptHost {
       return Promise.resolve(value).then(awaited => this.#encode(attempt, awaited, input))
     }
     const around = attempt.diagnostics?.around
-    return attemptScope.run(attempt, around === undefined ? call : () => around(call))
+    return runIsolated(attempt, around === undefined ? call : () => around(call))
   }
 
   #encode(attempt: RunningAttempt, value: unknown, input: string): string | Promise<string> {
@@ -333,7 +340,7 @@ export class AttemptHost {
   #abort(id: number, reason: AbortReason): void {
     const attempt = this.#waiting.get(id)
     if (attempt === undefined || attempt.isAborted) return
-    attemptScope.run(attempt, () => attempt.abort(reason))
+    runIsolated(attempt, () => attempt.abort(reason))
     this.#options.observer?.onAborted(attempt, reason)
     attempt.replay?.abort()
     const { programs } = attempt

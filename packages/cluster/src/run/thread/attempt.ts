@@ -1,5 +1,5 @@
 import { format } from 'node:util'
-import { realClock, UsageError } from '@conclave/core'
+import { realClock, UsageError, type Clock } from '@conclave/core'
 import type { JournalEntry } from '../../base/tasks/journal-entry.ts'
 import type { AttemptEnd, Ending } from '../../base/tasks/outcome.ts'
 import { diagnoseAttempt, type AttemptDiagnostics } from '../../base/tasks/queue-diagnostics.ts'
@@ -10,9 +10,10 @@ import type { StepFunctions } from '../../base/tasks/step-functions.ts'
 import type { WaitTarget } from '../../base/tasks/task-wait.ts'
 import type { TaskContext } from '../../base/tasks/task.ts'
 import { INTERRUPTED, mayBeginAgain } from '../interruptions.ts'
+import { processMs, stopwatch, type ThreadPermit } from '../permit/thread-permit.ts'
 import type { AttemptSpec, ThreadOutcome } from '../run-events.ts'
 import type { Replay } from '../steps/replay.ts'
-import type { Origin, ThreadChunk } from '../thread-messages.ts'
+import type { Origin, ThreadChunk, ThreadMessage } from '../thread-messages.ts'
 import { nameOf, type TaskOutput } from './task-output.ts'
 
 /** A running attempt's wait for other tasks. */
@@ -31,6 +32,10 @@ export interface ContextServices {
     begin(attempt: RunningAttempt, wait: OpenWait): () => void
   }
   readonly output: TaskOutput
+  readonly permit: ThreadPermit
+  /** For the waits of batches. */
+  readonly clock: Clock
+  readonly send: (message: ThreadMessage) => void
   readonly steps: {
     functionOf<Name extends keyof StepFunctions>(attempt: RunningAttempt, name: Name): StepFunctions[Name]
   }
@@ -55,6 +60,7 @@ export class RunningAttempt {
   readonly inlineBytes: number | undefined
   /** Present while something traces the tasks of queues. */
   readonly diagnostics: AttemptDiagnostics | undefined
+  isCalled = false
   calledWith: unknown = undefined
   /** What the task has returned or thrown. */
   settledWith: unknown = undefined
@@ -71,12 +77,14 @@ export class RunningAttempt {
   #isDeclaredLast = false
   /** Set once the task uses steps. */
   replay: Replay | undefined = undefined
-  /** The failure of an error that the attempt's code has not caught. It replaces what the task returns. */
-  crash: Ending | undefined = undefined
+  /** Replaces what the task returns or throws: after an uncaught error, or if its batch gives the task back. */
+  forcedEnding: Ending | undefined = undefined
   /** The programs that the attempt has started without waiting for them, and that still run. */
   programs: Set<{ kill(signal: NodeJS.Signals): unknown }> | undefined = undefined
   /** Set while the task repeats recorded work. Publishing that work's progress would move a progress bar backwards. */
   #replayed: { progress?: unknown } | undefined
+  readonly #expiresInMs: (() => number) | undefined
+  #pausedAtMs: number | undefined
   #startedAtMs = realClock.nowMs()
   #end: AttemptEnd | undefined
   #isDiagnosed = false
@@ -98,6 +106,7 @@ export class RunningAttempt {
     if (this.journal !== undefined && this.journal.length > 0) this.#replayed = {}
     this.extras = queued?.extras
     this.inlineBytes = queued?.extras?.inlineBytes
+    this.#expiresInMs = countdownOf(this.spec, this.extras)
     const place = {
       jobId: queued?.taskId ?? this.spec.ownerId,
       index: queued === undefined ? this.index : 0,
@@ -117,6 +126,15 @@ export class RunningAttempt {
 
   get runMs(): number {
     return realClock.nowMs() - this.#startedAtMs
+  }
+
+  /** The time until the task's deadline. A task that has called a step has started in time. */
+  get expiresInMs(): number {
+    return this.replay === undefined ? (this.#expiresInMs?.() ?? Infinity) : Infinity
+  }
+
+  get mayRestart(): boolean {
+    return mayBeginAgain({ spec: this.spec, input: this.line })
   }
 
   get isRunning(): boolean {
@@ -182,10 +200,7 @@ export class RunningAttempt {
 
   /** Whether the worker has had to stop an attempt that must not begin again. */
   get failsByAbort(): boolean {
-    return (
-      (this.#aborted === 'leaving' || this.#aborted === 'cutOff') &&
-      !mayBeginAgain({ spec: this.spec, input: this.line })
-    )
+    return (this.#aborted === 'leaving' || this.#aborted === 'cutOff') && !this.mayRestart
   }
 
   /** The wait for resources is no part of the run time. */
@@ -193,18 +208,36 @@ export class RunningAttempt {
     this.#startedAtMs = realClock.nowMs()
   }
 
+  /** The wait for a batch is no part of the run time, and uses none of the timeout. */
+  pauseClock(): void {
+    this.#pausedAtMs ??= realClock.nowMs()
+    this.#tellTimeout(Infinity)
+  }
+
+  resumeClock(): void {
+    if (this.#pausedAtMs === undefined) return
+    this.#startedAtMs += realClock.nowMs() - this.#pausedAtMs
+    this.#pausedAtMs = undefined
+    this.#tellTimeout(this.spec.timeoutMs - this.runMs)
+  }
+
+  #tellTimeout(leftMs: number): void {
+    if (this.spec.timeoutMs < Infinity) this.services.send({ type: 'timeout', id: this.id, leftMs })
+  }
+
   abort(reason: AbortReason): void {
     this.#aborted ??= reason
     this.#controller?.abort(abortErrorOf(this.#aborted, this.spec.timeoutMs))
     // The task may never end, and what it returns does not count.
     this.#diagnose(
-      this.crash ?? (this.failsByAbort ? INTERRUPTED : endOfAborted(this.#aborted, this.spec.timeoutMs)),
+      this.forcedEnding ??
+        (this.failsByAbort ? INTERRUPTED : endOfAborted(this.#aborted, this.spec.timeoutMs)),
     )
   }
 
   end(ending: Ending): ThreadOutcome {
     this.endReplay()
-    const { end: given, json } = this.crash ?? ending
+    const { end: given, json } = this.forcedEnding ?? ending
     const isFinal = this.#isDeclaredLast && given === 'failed' && postponementOf(ending) === undefined
     const end = isFinal ? 'unrecoverable' : given
     this.#end = end
@@ -219,6 +252,16 @@ export class RunningAttempt {
     if (!this.#isDiagnosed) this.diagnostics?.onEnded?.(ending)
     this.#isDiagnosed = true
   }
+}
+
+function countdownOf(
+  { assignedAtMs }: AttemptSpec,
+  extras: QueuedExtras | undefined,
+): (() => number) | undefined {
+  if (assignedAtMs === undefined || extras?.expiresInMs === undefined) return undefined
+  const ageMs = stopwatch()
+  const leftMs = assignedAtMs + extras.expiresInMs - processMs()
+  return () => leftMs - ageMs()
 }
 
 /** What a task sees of its attempt. All members are own and enumerable, so that `{ ...context }` has them. */

@@ -1,4 +1,4 @@
-import { AsyncLocalStorage } from 'node:async_hooks'
+import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
 import { RunningAttempt } from './attempt.ts'
 
 /** The code of a step's function. */
@@ -11,11 +11,24 @@ interface StepScope {
 interface BatchScope {
   readonly attempt?: undefined
   readonly batch: readonly RunningAttempt[]
+  /** Lets the next batch start, because this batch may be waiting for its tasks. */
+  readonly yieldTurn: () => void
 }
 
+type Scope = RunningAttempt | StepScope | BatchScope | undefined
+
 /** All hosts of a thread share one storage, because each storage slows down every promise of the thread. */
-export const attemptScope: AsyncLocalStorage<RunningAttempt | StepScope | BatchScope | undefined> =
-  new AsyncLocalStorage()
+const attemptScope = new AsyncLocalStorage<Scope>()
+
+/** Runs users' code in an async resource of its own, so that its `enterWith` reaches no other task. */
+export function runIsolated<T>(scope: Scope, run: () => T): T {
+  return new AsyncResource('ConclaveTask').runInAsyncScope(() => attemptScope.run(scope, run))
+}
+
+export function currentBatch(): BatchScope | undefined {
+  const scope = attemptScope.getStore()
+  return scope !== undefined && 'batch' in scope ? scope : undefined
+}
 
 /** Returns the attempt whose code runs. */
 export function currentAttempt(): RunningAttempt | undefined {
@@ -26,7 +39,7 @@ export function currentAttempt(): RunningAttempt | undefined {
 /** Returns the attempts that cannot end before the running code does. */
 export function currentAttempts(): readonly RunningAttempt[] {
   const own = currentAttempt()
-  return own === undefined ? ((attemptScope.getStore() as BatchScope | undefined)?.batch ?? []) : [own]
+  return own === undefined ? (currentBatch()?.batch ?? []) : [own]
 }
 
 /** Returns the name of the step whose function runs. */

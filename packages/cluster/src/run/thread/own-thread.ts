@@ -24,7 +24,7 @@ export function catchCrashes(output: TaskOutput, send: Send): void {
   const onUncaught = (thrown: unknown, isRejection: boolean): void => {
     const attempt = currentAttempt()
     const error = describeThrown(thrown)
-    if (attempt?.isRunning === true) attempt.crash ??= crashOf(error)
+    if (attempt?.isRunning === true) attempt.forcedEnding ??= crashOf(error)
     else if (attempt !== undefined)
       output.log(attempt, `uncaught after the end of the task: ${error.stack ?? error.message}`)
     send({ type: 'uncaught', error, isRejection, origin: attempt?.origin })

@@ -87,8 +87,8 @@ export class StepHost {
     /** The link over which the attempt has last caught up with its journal. */
     let currentLink: number | undefined
     const mayRun = (): boolean | Promise<void> => {
-      if (permit.isStale(id)) return false
-      if (!permit.isValid) return permit.renewal()
+      const verdict = permit.check(attempt)
+      if (verdict !== 'start') return verdict === 'wait' && permit.renewal()
       const { link, inheritedId } = contact
       if (id > inheritedId || currentLink === link) return contact.check()
       replay.askForNews()

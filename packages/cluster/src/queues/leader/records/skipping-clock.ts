@@ -1,4 +1,4 @@
-import type { Clock } from '@conclave/core'
+import type { Clock, Timer } from '@conclave/core'
 import type { QueueOutlook } from '../../machine/outlook.ts'
 
 /** A test reads its results after it has skipped days, so its outcomes stay for a thousand years. */
@@ -8,8 +8,16 @@ export const TEST_RETENTION_MS = 1_000 * 365 * 24 * 3_600_000
 interface ServedQueues {
   /** Aborts when the term ends. */
   readonly signal: AbortSignal
-  outlook(): QueueOutlook
+  /** `heldCount` tasks on workers only wait for time to pass. */
+  outlook(heldCount: number): QueueOutlook
   skip(ms: number): void
+}
+
+/** Tasks that wait on a worker. */
+interface Hold {
+  readonly count: number
+  readonly dueAtMs: number
+  readonly wake: () => void
 }
 
 /**
@@ -24,6 +32,7 @@ export class SkippingClock implements Clock {
   readonly setTimer: Clock['setTimer']
   #queues: ServedQueues | undefined
   #skippedMs = 0
+  readonly #holds = new Set<Hold>()
 
   constructor(clock: Clock) {
     this.nowMs = () => clock.nowMs()
@@ -41,22 +50,37 @@ export class SkippingClock implements Clock {
     this.#queues = queues
   }
 
+  /** Like `setTimer`, for a wait of `count` started tasks. Each skip ends the wait, so check the time in `onWake`. */
+  holdTasks(count: number, delayMs: number, onWake: () => void): Timer {
+    const cancel = (): void => {
+      timer.cancel()
+      this.#holds.delete(hold)
+    }
+    const wake = (): void => {
+      cancel()
+      onWake()
+    }
+    const hold = { count, dueAtMs: this.nowMs() + delayMs, wake }
+    const timer = this.setTimer(delayMs, wake)
+    this.#holds.add(hold)
+    return { cancel }
+  }
+
   /** The cluster counts as busy while no leader serves the queues. */
   outlook(): QueueOutlook {
-    return (
-      this.#served?.outlook() ?? {
-        isBusy: true,
-        activity: 'the election of a leader',
-        stall: undefined,
-        dueInMs: 0,
-      }
-    )
+    const holds = [...this.#holds]
+    const outlook = this.#served?.outlook(holds.reduce((sum, { count }) => sum + count, 0))
+    if (outlook === undefined)
+      return { isBusy: true, activity: 'the election of a leader', stall: undefined, dueInMs: 0 }
+    const delays = holds.map(({ dueAtMs }) => Math.max(0, dueAtMs - this.nowMs()))
+    return { ...outlook, dueInMs: Math.min(outlook.dueInMs, ...delays) }
   }
 
   /** Moves the time in one jump, also for later leaders. */
   skip(ms: number): void {
     this.#skippedMs += ms
     this.#served?.skip(ms)
+    for (const { wake } of [...this.#holds]) wake()
   }
 
   get #served(): ServedQueues | undefined {

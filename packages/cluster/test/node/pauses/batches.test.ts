@@ -1,0 +1,111 @@
+// @module-tag ci
+
+import { sleep } from '@conclave/core'
+import { expect, test } from 'vitest'
+import { batched } from '../../../src/node/handlers/batched.ts'
+import { withHub } from '../../support/pauses/hub/hub-world.ts'
+
+const story = tell => withHub(async world => tell({ world, queue: (await world.connect('app')).queue() }))
+const rows = (count: number, options = {}) =>
+  Array.from({ length: count }, (_, input) => ({ task: 'save', input, ...options }))
+const endsOf = tasks =>
+  Promise.all(
+    tasks.map(task =>
+      task.result().then(
+        () => 'done',
+        ({ error }) => error.name,
+      ),
+    ),
+  )
+
+test.for([1, 2])('batches - grow under a slow sink, and only %i run at once', concurrency =>
+  story(async ({ world, queue }) => {
+    let [running, most, calls] = [0, 0, 0]
+    const save = async () => {
+      most = Math.max(most, ++running)
+      calls++
+      await world.sleep(300)
+      running--
+    }
+    await queue.work(batched(save), { concurrency })
+    const tasks = []
+    for (let n = 0; n < 30; n++, await world.sleep(66)) tasks.push(await queue.add('save', n))
+    await endsOf(tasks)
+    expect(most).toBe(concurrency)
+    expect(calls).toBeLessThanOrEqual(8 * concurrency)
+  }),
+)
+
+test('batches - become full again after a small batch', () =>
+  story(async ({ world, queue }) => {
+    const sizes = []
+    await queue.work(batched(inputs => (sizes.push(inputs.length), world.sleep(500)), { size: 10 }))
+    await queue.add('save', 0)
+    await world.sleep(100)
+    await endsOf(await queue.addMany(rows(30)))
+    expect(sizes).toEqual([1, 10, 10, 10])
+  }))
+
+test.for([
+  ['uses no timeout', 500, { timeoutMs: 1_000 }, 'done'],
+  ['leaves the timeout in force', 60_000, { timeoutMs: 1_000 }, 'TaskTimeoutError'],
+  ['ends at the deadline', 0, { expiresInMs: 2_000 }, 'TaskExpiredError'],
+])('batches - the wait for a turn %s', ([, runMs, options, end]) =>
+  story(async ({ world, queue }) => {
+    const [seen, started] = [[], []]
+    const worker = await queue.work(batched(([ms]) => (seen.push(ms), world.sleep(ms))))
+    worker.on('started', ({ input }) => started.push(input))
+    await queue.add('save', 5_000)
+    await world.sleep(100)
+    expect(await endsOf([await queue.add('save', runMs, { ...options, attempts: 1 })])).toEqual([end])
+    // An aborted batch that goes on has no turn.
+    expect(await endsOf([await queue.add('save', 1, { expiresInMs: 10_000 })])).toEqual(['done'])
+    expect(started).toEqual([5_000, runMs, 1])
+    expect(seen).toEqual(end === 'TaskExpiredError' ? [5_000, 1] : started)
+  }),
+)
+
+test('batches - one bad row fails alone', () =>
+  story(async ({ queue }) => {
+    const tasks = await queue.addMany(rows(20))
+    await queue.work(batched(inputs => (inputs.includes(7) ? new RangeError('bad') : undefined)))
+    expect(await endsOf(tasks)).toEqual(tasks.map((_, n) => (n === 7 ? 'RangeError' : 'done')))
+  }))
+
+test('batches - the abort of a keyed task costs its neighbours no attempt', () =>
+  story(async ({ world, queue }) => {
+    const tasks = await queue.addMany([
+      ...rows(1, { orderKey: 'k' }),
+      ...rows(2),
+      ...rows(2, { attempts: 1 }),
+    ])
+    const save = (_, batch) =>
+      sleep(world.clock, 20_000, batch.signal).then(() => batch.tasks.map(each => each.attempt))
+    await queue.work(batched(save, { size: 5, waitMs: 1_000 }))
+    await world.sleep(2_000)
+    world.hub.crash()
+    await world.sleep(16_000)
+    await world.hub.start()
+    expect(await Promise.all(tasks.map(task => task.result()))).toEqual([1, 1, 1, 1, 1])
+  }))
+
+test('batches - do not start without a lease', () =>
+  story(async ({ world, queue }) => {
+    let calls = 0
+    await queue.work(batched(() => void calls++, { waitMs: 20_000 }))
+    const tasks = await queue.addMany(rows(2))
+    await world.sleep(1_000)
+    world.hub.crash()
+    await world.sleep(25_000)
+    expect(calls).toBe(0)
+    await world.hub.start()
+    expect([await endsOf(tasks), calls]).toEqual([['done', 'done'], 1])
+  }))
+
+test('batches - can wait for a task of the next batch', () =>
+  story(async ({ queue }) => {
+    await queue.work(
+      batched(async ([n]) => [n === 0 ? 'inner' : await (await queue.add('save', 0)).result()]),
+    )
+    expect(await (await queue.add('save', 1)).result()).toBe('inner')
+  }))
