@@ -10,6 +10,8 @@ import { install, tree } from './tree.mjs'
 /** The folders and files of each area, below `packages`. */
 export const AREAS = {
   queues: ['cluster/src/queues'],
+  dispatch: ['cluster/src/dispatch', 'cluster/src/base/tasks/tenure.ts'],
+  permit: ['cluster/src/run/permit'],
   steps: ['cluster/src/run/steps'],
   handlers: ['cluster/src/node/handlers'],
   store: ['cluster/src/storage/store'],

@@ -34,7 +34,19 @@ const RARE_PLANS = {
   'a cancelled task shares a dead worker with at-most-once tasks':
     'settings,1,400,0,1700:a.kill.0,0:hub.loseWrites.3000',
   'a new leader cancels the task of a frozen worker': 'cancel,1,0,0,500:hub.loseWrites.3000,0:a.freeze.25000',
+  'tasks come after a host has lost power': 'deadlines,1,0,0,500:a.vanish.0',
+  'a task runs past its deadline, and its connection drops':
+    'deadlines,1,0,0,2500:a.breakTunnel.0,0:a.cutOff.3000',
+  'a task runs past its deadline, and its worker is late for a new leader':
+    'deadlines,1,0,0,2500:a.cutOff.6000,0:hub.crash.500',
+  'tasks expire on their way into a suspended machine':
+    'deadlines,1,0,0,1000:a.suspend.5000,1000:hub.freeze.5000',
+  'a lease ends during a batch': 'batches,1,0,0,4000:hub.crash.16000',
+  'a new leader misses a worker with exclusive tasks from the end of a queue':
+    'retries,1,0,0,4000:b.cutOff.10000,0:hub.crash.500',
 }
+/** In CI, the plans above and the random faults cover these stories. */
+const SLOW_STORIES = ['deadlines', 'batches', 'retries']
 
 function check(title: string, plansOf: () => Plan[] | Promise<Plan[]>, tags: string[] = []): void {
   test(`hubs - no rule breaks ${title}`, { tags, ...TIMEOUT }, async () => {
@@ -54,18 +66,25 @@ if (only !== undefined) check('in the given plan', () => [parsePlan(only)])
 else {
   for (const [story, { title }] of Object.entries(HUB_STORIES)) {
     const settings = settingsOf(story)
+    const tags = SLOW_STORIES.includes(story) ? ['full'] : []
     check(
       `after a fault at a request when ${title}`,
       async () =>
         sampleOf(await faultsAtRequests(sampleOf(settings, COUNTS.settings, story)), COUNTS.requests, story),
       ['full'],
     )
-    check(`after a fault during a recovery when ${title}`, async () => {
-      const recoveries = sampleOf(settings.flatMap(recoveriesOf), COUNTS.recoveries / 2, story)
-      return sampleOf(await faultsAtRequests(recoveries), COUNTS.recoveries, story)
-    })
-    check(`after faults of a hub and a worker when ${title}`, () =>
-      sampleOf(settings.flatMap(pairsOf), COUNTS.pairs, story),
+    check(
+      `after a fault during a recovery when ${title}`,
+      async () => {
+        const recoveries = sampleOf(settings.flatMap(recoveriesOf), COUNTS.recoveries / 2, story)
+        return sampleOf(await faultsAtRequests(recoveries), COUNTS.recoveries, story)
+      },
+      tags,
+    )
+    check(
+      `after faults of a hub and a worker when ${title}`,
+      () => sampleOf(settings.flatMap(pairsOf), COUNTS.pairs, story),
+      tags,
     )
   }
   const settingsFor = (story: string) =>

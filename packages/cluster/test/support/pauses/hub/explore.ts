@@ -20,6 +20,7 @@ const OF_A_WORKER: readonly Shape[] = [
   ['kill', 0],
   ['freeze', 25_000],
   ['pause', 25_000],
+  ['suspend', 10_000],
   ['cutOff', 8_000],
   ['cutOff', 14_000],
   ['cutOff', 25_000],

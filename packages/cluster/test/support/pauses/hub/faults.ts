@@ -25,6 +25,7 @@ const OF_BOTH = {
 
 export const OF_WORKERS = {
   ...OF_BOTH,
+  suspend: (worker, passing) => worker.host.suspend(passing),
   kill: worker => worker.kill(),
   /** Its host loses power, so no connection closes. */
   vanish: worker => (worker.cutOff(), worker.kill()),

@@ -31,14 +31,22 @@ export class Host {
   /** The timers that became due while the process did not run. */
   readonly #overdue = new Set<() => void>()
   #isBuried = false
+  /** How far the monotonic clock has fallen behind during suspensions. */
+  #suspendedMs = 0
+  #thaws = 0
 
   constructor(name: string, around: Surroundings) {
     const { clock, wires } = around
     const setTimer: Clock['setTimer'] = (delayMs, callback) => {
-      const fire = (): void => this.run(callback)
-      const timer = clock.setTimer(delayMs, () =>
-        this.state === 'running' || this.#isBuried ? fire() : this.#overdue.add(fire),
-      )
+      let suspendedMs = this.#suspendedMs
+      const arm = (ms: number) => clock.setTimer(ms, () => (this.isAwake ? fire() : this.#overdue.add(fire)))
+      const dueMs = clock.nowMs() - suspendedMs + delayMs
+      const fire = (): void => {
+        if (suspendedMs === this.#suspendedMs) return this.run(callback)
+        suspendedMs = this.#suspendedMs
+        timer = arm(Math.max(0, dueMs + suspendedMs - clock.nowMs()))
+      }
+      let timer = arm(delayMs)
       return { cancel: () => (timer.cancel(), void this.#overdue.delete(fire)) }
     }
     const network: Network = {
@@ -51,7 +59,7 @@ export class Host {
     this.onRequest = (request, send) =>
       this.state === 'dead' ? send() : around.onRequest(name)(request, send)
     this.platform = {
-      clock: { nowMs: () => clock.nowMs(), wallMs: () => clock.wallMs(), setTimer },
+      clock: { nowMs: () => clock.nowMs() - this.#suspendedMs, wallMs: () => clock.wallMs(), setTimer },
       network,
       random: seededRandom(around.seed),
     }
@@ -84,10 +92,22 @@ export class Host {
   /** Node.js may have stopped before its timers or before its sockets, so either can come first. */
   thaw(first: 'timers' | 'bytes' = 'timers'): void {
     if (this.state !== 'frozen') return
+    this.#thaws++
     this.#enter('running')
     if (first === 'bytes') this.#wires.update()
     this.#catchUp()
     if (first === 'timers') this.#wires.update()
+  }
+
+  /** Freezes the whole machine, as a hypervisor does. Its monotonic clock misses that time. */
+  async suspend(passing: () => Promise<void>): Promise<void> {
+    if (this.state !== 'running') return
+    const fromMs = this.#wires.clock.nowMs()
+    const thaws = this.#thaws
+    this.freeze()
+    await passing()
+    if (thaws === this.#thaws) this.#suspendedMs += this.#wires.clock.nowMs() - fromMs
+    this.thaw('bytes')
   }
 
   /** Its peers see their connections close, unless the host is cut off. */

@@ -8,7 +8,20 @@ export interface LaneScript {
   readonly isPerKey?: true
   /** The lease of that queue. */
   readonly leaseMs?: number
-  readonly options?: { readonly attempts: number; readonly maxLosses?: number }
+  /** Lanes that name one queue share it. */
+  readonly queue?: string
+  readonly options?: {
+    readonly attempts?: number
+    readonly maxLosses?: number
+    readonly expiresInMs?: number
+    readonly backoff?: { readonly delayMs: number }
+  }
+  /** Each task has a shorter delay than the task before it, by this much. So they start in reverse. */
+  readonly delayStepMs?: number
+  /** The first attempt at each task throws. */
+  readonly failsOnce?: true
+  /** The producer adds the tasks only after this time. */
+  readonly addAfterMs?: number
   readonly ignoresSignal?: true
   /** The producer cancels the first task this long after the adds. */
   readonly cancelAfterMs?: number
@@ -18,13 +31,21 @@ export interface HubStory {
   readonly title: string
   /** Of each worker, in each queue. */
   readonly slots: number
-  /** How long a task may wait for a slot. */
+  /** How long a task may wait for a slot. `Infinity`: the story checks no waits. */
   readonly slotWaitMs?: number
+  /** Makes each handler `batched`. */
+  readonly batches?: { readonly size: number; readonly waitMs: number }
+  /** The network latency of each worker. */
+  readonly latenciesMs?: readonly number[]
   readonly lanes: Readonly<Record<string, LaneScript>>
 }
 
 export const WORKERS = ['a', 'b', 'c'] as const
 const ONCE = { attempts: 1 }
+const free = (count: number, runMs: number | 'long') => ({
+  tasks: Array(count).fill(runMs),
+  concurrency: Infinity,
+})
 
 export const HUB_STORIES: Readonly<Record<string, HubStory>> = {
   keys: {
@@ -69,6 +90,46 @@ export const HUB_STORIES: Readonly<Record<string, HubStory>> = {
       perKey: { tasks: [500, 'long', 100], concurrency: 1, isPerKey: true },
       once: { tasks: ['long', 1_000], options: ONCE, cancelAfterMs: 3_000 },
       onceLimited: { tasks: [1_000, 'long', 100], concurrency: 1, options: ONCE },
+    },
+  },
+  deadlines: {
+    title: 'tasks expire, or come during a fault',
+    slots: 2,
+    latenciesMs: [1, 5, 30],
+    slotWaitMs: Infinity,
+    lanes: {
+      overdue: { ...free(3, 5_000), options: { expiresInMs: 2_000 } },
+      urgent: { ...free(6, 100), options: { expiresInMs: 2_000 }, addAfterMs: 1_500 },
+      keyed: { tasks: [4_000, 100], options: { expiresInMs: 3_000 } },
+      later: { ...free(6, 100), options: ONCE, addAfterMs: 6_000 },
+    },
+  },
+  batches: {
+    title: 'batches mix all kinds of tasks',
+    slots: 2,
+    batches: { size: 4, waitMs: 3_000 },
+    slotWaitMs: Infinity,
+    lanes: {
+      first: { tasks: [20_000, 100] },
+      second: { tasks: [20_000, 100] },
+      once: { ...free(6, 20_000), queue: 'q', options: ONCE },
+      retried: { ...free(3, 1_000), queue: 'q', options: { attempts: 4 } },
+      urgent: { ...free(2, 100), options: { expiresInMs: 2_000 } },
+    },
+  },
+  retries: {
+    title: 'tasks start in another order than that of their adds',
+    slots: 1,
+    latenciesMs: [30, 5, 1],
+    slotWaitMs: Infinity,
+    lanes: {
+      costly: {
+        tasks: [100, 100, 100, 100, 100, 'long', 'long', 'long'],
+        concurrency: Infinity,
+        leaseMs: 22_000,
+        delayStepMs: 50,
+      },
+      last: { ...free(8, 6_000), failsOnce: true, options: { attempts: 2, backoff: { delayMs: 800 } } },
     },
   },
   crowd: {

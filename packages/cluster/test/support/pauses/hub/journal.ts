@@ -24,6 +24,8 @@ export interface JournalTask {
   /** The handler waits for this, and then for `runMs`. */
   readonly gate?: Promise<unknown> | undefined
   readonly runMs: number
+  /** The first attempt throws, and the second is the last. */
+  readonly failsOnce?: boolean | undefined
   /** The handler goes on after an abort, so its result comes late. */
   readonly ignoresSignal?: boolean | undefined
 }
@@ -47,7 +49,8 @@ export interface Gap {
   readonly next: Run
 }
 
-export type Rule = 'once' | 'overlap' | 'token' | 'order' | 'wait' | 'end' | 'failure'
+export type Rule =
+  'once' | 'overlap' | 'token' | 'order' | 'wait' | 'late' | 'expiry' | 'silent' | 'end' | 'failure'
 
 export interface Violation {
   readonly rule: Rule
@@ -91,10 +94,11 @@ export class Journal {
 
   /** Returns the handler for one process. The input of a task is its name. */
   handlerOn(host: Host) {
-    return async (name: string, { signal, fencingToken }: TaskContext): Promise<string> => {
+    return async (name: string, { signal, fencingToken, attempt }: TaskContext): Promise<string> => {
       // The code of a killed process runs on until its next wait.
       if (host.state === 'dead') return name
       const task = this.tasks.get(name)!
+      if (task.failsOnce && attempt === 1) throw new Error('the first attempt fails')
       const run: Run = { task, host, fencingToken, startMs: this.#world.clock.nowMs() }
       const onAbort = (): void => this.#end(run, signal.reason.abortCode)
       this.#start(run)
@@ -127,6 +131,9 @@ export class Journal {
     if (task.isAtMostOnce && own.length > 0) this.report('once', run, 'follows', own[0]!)
     if (notLower !== undefined) this.report('token', run, 'has no higher token than', notLower)
     if (later !== undefined) this.report('order', run, 'follows', later)
+    const twin = live.find(each => each.task === task)
+    if (twin !== undefined && (task.failsOnce || lane.leaseMs !== undefined))
+      this.report('overlap', run, 'overlaps', twin)
     if (live.length >= lane.limit) this.report('overlap', run, 'overlaps', ...live)
     else if (open.length >= lane.limit)
       for (const each of open) if (!live.includes(each)) each.isOvertaken = true

@@ -1,8 +1,10 @@
+import { setMaxListeners } from 'node:events'
 import { deferred, messageOf } from '@conclave/core'
 import { ignoring } from '../../../../src/base/znodes/ignoring.ts'
+import { batched } from '../../../../src/node/handlers/batched.ts'
 import type { Application } from './application.ts'
 import { checkWaits, type Outage, type Stop } from './bounds.ts'
-import { cause } from './faults.ts'
+import { cause, isHub } from './faults.ts'
 import { HUB_STORIES, WORKERS, type HubStory, type LaneScript } from './hub-stories.ts'
 import { withHub, type HubWorld } from './hub-world.ts'
 import { Journal, type Run, type Violation } from './journal.ts'
@@ -14,6 +16,10 @@ const REQUESTS_MS = 5_000
 const CALM_MS = 20_000
 /** Longer than two graces. */
 const END_MS = 450_000
+/** The leader has noticed a silent worker after this time. */
+const NOTICED_MS = 4_000
+/** A worker returns within its lease from faults that together last at most this long. */
+const BRIEF_MS = 10_000
 
 export interface Request {
   readonly process: string
@@ -42,6 +48,7 @@ class Performance {
   readonly #outages: Outage[] = []
   readonly #stops: Stop[] = []
   readonly #addedAtMs = new Map<string, number>()
+  readonly #deadlinesMs = new Map<string, number>()
   readonly #open = new Set<string>()
   /** Each resolves when its fault is over. */
   readonly #faults: Promise<void>[] = []
@@ -71,6 +78,9 @@ class Performance {
     if (this.#open.size > 0) journal.report('end', `${[...this.#open].join(', ')} never end`)
     for (const { process, error } of world.logged('the hub ends'))
       journal.report('failure', `${String(process)} ends: ${messageOf(error)}`)
+    for (const run of journal.runs)
+      if (run.startMs > this.#deadlinesMs.get(run.task.name)!)
+        journal.report('late', run, 'starts after its deadline')
     const { slotWaitMs = 0 } = this.#story
     checkWaits(journal, {
       plan,
@@ -83,22 +93,28 @@ class Performance {
   }
 
   async #prepare(): Promise<Application> {
-    const [world, journal, { lanes, slots }] = [this.#world, this.#journal, this.#story]
+    const [world, journal, { lanes, slots, batches, latenciesMs }] = [this.#world, this.#journal, this.#story]
     const producer = await world.connect('producer')
     const queues = new Set(Object.entries(lanes).map(lane => queueOf(...lane)))
     for (const [name, { concurrency = Infinity, isPerKey, leaseMs }] of Object.entries(lanes)) {
       const settings = {
-        [isPerKey ? 'keyConcurrency' : 'concurrency']: concurrency,
+        ...(concurrency < Infinity && { [isPerKey ? 'keyConcurrency' : 'concurrency']: concurrency }),
         ...(leaseMs && { leaseMs }),
       }
-      if (concurrency < Infinity) await producer.queue(name).configure(settings)
+      if (Object.keys(settings).length > 0) await producer.queue(name).configure(settings)
     }
-    for (const name of WORKERS) {
+    for (const [at, name] of WORKERS.entries()) {
       const application = await world.connect(name)
+      application.host.latencyMs = latenciesMs?.[at] ?? 1
+      const handler = journal.handlerOn(application.host)
+      const runAll = (names: string[], { tasks, signal }) => {
+        setMaxListeners(0, signal)
+        return Promise.all(names.map((each, index) => handler(each, { ...tasks[index], signal })))
+      }
       for (const queue of queues) {
         const worker = await application
           .queue(queue)
-          .work(journal.handlerOn(application.host), { concurrency: slots })
+          .work(batches ? batched(runAll, batches) : handler, { concurrency: slots })
         worker.on('error', error => {
           if (application.host.state !== 'dead')
             journal.report('failure', `${name} ends: ${messageOf(error)}`)
@@ -112,6 +128,9 @@ class Performance {
   /** Resolves when all tasks of the lane have ended. */
   async #produce(producer: Application, laneName: string, script: LaneScript): Promise<void> {
     const { concurrency, options, ignoresSignal, cancelAfterMs, isPerKey, leaseMs } = script
+    const { failsOnce, delayStepMs, addAfterMs } = script
+    if (addAfterMs !== undefined) await this.#world.sleep(addAfterMs)
+    const calledAtMs = this.#world.clock.nowMs()
     const [world, journal] = [this.#world, this.#journal]
     const lane = { name: laneName, limit: concurrency ?? 1, isOrdered: concurrency === undefined, leaseMs }
     const isAtMostOnce = options?.attempts === 1 && options.maxLosses === undefined
@@ -120,11 +139,12 @@ class Performance {
       const name = `${laneName}-${place}`
       const [gate, runMs] = length === 'long' ? [this.#calm.promise, 100] : [undefined, length]
       const isCancelled = place === 0 && cancelAfterMs !== undefined
-      journal.tasks.set(name, { name, lane, place, isAtMostOnce, gate, runMs, ignoresSignal })
+      journal.tasks.set(name, { name, lane, place, isAtMostOnce, gate, runMs, ignoresSignal, failsOnce })
       this.#open.add(name)
       try {
         const task = await queue.add('run', name, {
           ...options,
+          ...(delayStepMs && { delayMs: (script.tasks.length - place) * delayStepMs }),
           ...(lane.isOrdered && { orderKey: laneName }),
           ...(isPerKey && { key: laneName }),
         })
@@ -137,13 +157,36 @@ class Performance {
         if (!journal.runsOf(name).some(({ end }) => end === 'ended' || ignoresSignal))
           journal.report('end', `${name} succeeds, although no run has ended`)
       } catch (error) {
-        const mayFail =
-          error.name === 'TaskFailedError' ? isAtMostOnce : error.name === 'TaskCancelledError' && isCancelled
-        if (!mayFail) journal.report('end', `${name} fails: ${messageOf(error)}`)
+        if (!(error.name === 'TaskCancelledError' && isCancelled))
+          this.#checkFailure(name, script, error, calledAtMs)
       }
+      const deadlineMs = this.#addedAtMs.get(name)! + (options?.expiresInMs ?? Infinity)
+      this.#deadlinesMs.set(name, deadlineMs)
       this.#open.delete(name)
     }
     await Promise.all(script.tasks.map(produce))
+  }
+
+  #checkFailure(name: string, { options, failsOnce }: LaneScript, error, calledAtMs: number): void {
+    const [journal, outages] = [this.#journal, this.#outages]
+    const runs = journal.runsOf(name)
+    const canExpire = options?.expiresInMs !== undefined
+    const lengthsMs = outages.map(({ target, kind, forMs }) =>
+      isHub(target) || !['kill', 'vanish'].includes(kind) ? forMs : Infinity,
+    )
+    const isBrief = lengthsMs.reduce((sum, ms) => sum + ms, 0) <= BRIEF_MS
+    const mayBeLost = journal.tasks.get(name)!.isAtMostOnce || ((canExpire || failsOnce) && !isBrief)
+    if (canExpire && error.error?.code === 'TASK_EXPIRED') {
+      // The run may still succeed after the caller has heard of the expiry.
+      const run = runs.find(({ end }) => end === undefined || end === 'ended')
+      if (run !== undefined && isBrief) journal.report('expiry', run, 'is reported as expired')
+    } else if (!mayBeLost || error.error?.name !== 'WorkerLostError')
+      journal.report('end', `${name} fails: ${messageOf(error)}`)
+    else if (
+      runs.length === 0 &&
+      outages.every(({ target, fromMs }) => !isHub(target) && fromMs + NOTICED_MS < calledAtMs)
+    )
+      journal.report('silent', `${name} went to a worker that was already absent`)
   }
 
   /** Resolves a while after the last fault has ended. */
@@ -197,6 +240,6 @@ class Performance {
   }
 }
 
-function queueOf(laneName: string, { concurrency }: LaneScript): string {
-  return concurrency === undefined ? 'q' : laneName
+function queueOf(laneName: string, { concurrency, queue }: LaneScript): string {
+  return queue ?? (concurrency === undefined ? 'q' : laneName)
 }
