@@ -1,6 +1,6 @@
 import type { Clock, Timer } from '@conclave/core'
 import type { RunEvent } from '../run-events.ts'
-import { nextEndOf, type StopTerms } from './stop-terms.ts'
+import { nextEndOf } from './stop-terms.ts'
 import { processMs } from './thread-permit.ts'
 import type { ThreadCommand } from '../thread-messages.ts'
 import type { WorkerPermit } from './worker-permit.ts'

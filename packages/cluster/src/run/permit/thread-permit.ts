@@ -14,9 +14,12 @@ import type { StopNotice } from '../thread-messages.ts'
 // A test may fake this in the thread of an application.
 const hrtime = process.hrtime.bigint.bind(process.hrtime)
 
+/** A simulation replaces its function, as it does for `realClock`. */
+export const processClock = { nowMs: (): number => Number(hrtime()) / 1e6 }
+
 /** A monotonic time that all threads of the process share. */
 export function processMs(): number {
-  return Number(hrtime()) / 1e6
+  return processClock.nowMs()
 }
 
 /** Returns a function that tells the time since this call. It also counts a suspension of the machine. */

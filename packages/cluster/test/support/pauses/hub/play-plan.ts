@@ -161,7 +161,8 @@ class Performance {
           this.#checkFailure(name, script, error, calledAtMs)
       }
       const deadlineMs = this.#addedAtMs.get(name)! + (options?.expiresInMs ?? Infinity)
-      this.#deadlinesMs.set(name, deadlineMs)
+      // A new leader reads the servers' time from an answer, so its clock lags by that answer's delay.
+      this.#deadlinesMs.set(name, deadlineMs + this.#plan.answerMs)
       this.#open.delete(name)
     }
     await Promise.all(script.tasks.map(produce))

@@ -7,6 +7,7 @@ import threads from 'node:worker_threads'
 import { nodeClock, nodeDisk, nodeNetwork, nodeRandom, realClock, type Endpoint } from '@conclave/core'
 import { SimulatedDisk } from '@conclave/testing'
 import { certify, newPrivateKey } from '../../../../../hub/src/access/hub-key.ts'
+import { processClock } from '../../../../src/run/permit/thread-permit.ts'
 import { currentHost, type Host } from './host.ts'
 import { socketOf } from './requests.ts'
 
@@ -45,6 +46,7 @@ export function replacePlatform(outside: Host): () => void {
     })
   const replacements: [object, object][] = [
     [realClock, ofHost(realClock, 'clock')],
+    [processClock, ofHost(processClock, 'clock')],
     [nodeClock, ofHost(nodeClock, 'clock')],
     [nodeRandom, ofHost(nodeRandom, 'random')],
     [nodeNetwork, ofHost(nodeNetwork, 'network')],
