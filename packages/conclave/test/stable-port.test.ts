@@ -163,6 +163,21 @@ test('stable port - bounds connections and idle time', async () => {
   expect(answers.map(answer => answer.slice(9, 12))).toEqual(['', '504', '504'])
 })
 
+test.each([10, 5_000_000])('stable port - finishes an upload of %d bytes after an early 200', async bytes => {
+  let received = 0
+  const { open, drain } = await proxyTo([
+    (request, response) => {
+      request.on('data', chunk => (received += chunk.length)).once('data', () => response.end('accepted'))
+    },
+  ])
+  const client = open(`POST / HTTP/1.1\nHost: a\nContent-Length: ${bytes}\n\nx`)
+  await client.until('accepted')
+  const drained = drain()
+  client.socket.write('x'.repeat(bytes - 1))
+  await eventually(() => expect(received).toBe(bytes))
+  await drained
+})
+
 test('stable port - streams a response, and passes its failure on', async () => {
   let stream!: ServerResponse
   const { ask } = await proxyTo([

@@ -49,7 +49,7 @@ export class ForwardedRequest implements OpenRequest {
     const backend = backends.pick(this.#tried)
     if (backend === undefined)
       return this.#fail(503, backends.hasHealthy ? 'all copies are busy' : 'no copy is healthy')
-    this.#response.on('close', () => this.#release())
+    this.#response.on('close', () => this.#onResponseClosed())
     this.#response.on('timeout', () => this.#fail(504, 'the request was idle for too long'))
     this.#send(backend)
   }
@@ -146,6 +146,26 @@ export class ForwardedRequest implements OpenRequest {
   #endAtDrain(backend: Backend, end: () => void): void {
     this.#endStream = end
     if (backend.isDraining) end()
+  }
+
+  /** A copy may accept an upload before it has read all of it. The request then stays open until its body has arrived. */
+  #onResponseClosed(): void {
+    const upstream = this.#upstream
+    const client = this.#request.socket
+    const isAccepted = this.#response.writableEnded && this.#response.statusCode < 300 && !client.destroyed
+    if (!isAccepted || upstream === undefined || upstream.destroyed || !hasBody(this.#request))
+      return this.#release()
+    // Node.js stops forwarding this event at the end of the response.
+    const resume = (): boolean => upstream.emit('drain')
+    const copy = upstream.socket!.on('drain', resume)
+    const release = (): void => {
+      copy.off('drain', resume)
+      client.off('close', release)
+      this.#release()
+    }
+    client.on('close', release)
+    upstream.on('close', release)
+    resume()
   }
 
   /** Aborts an unfinished request to the copy. The connection of a finished request is back in the pool. */
