@@ -31,7 +31,15 @@ test('shelved tasks - get the same answers as before they have left the ledger',
     { state: 'delayed', key: 'k2', task: 'work' },
   ]
   const ask = async () => {
-    const { oldestWaitingMs, bytes: _, stored: __, tasks, ...stats } = await does(queue.stats())
+    // The demand also depends on what the present leader has run lately.
+    const {
+      oldestWaitingMs,
+      bytes: _,
+      demand: _demand,
+      stored: __,
+      tasks,
+      ...stats
+    } = await does(queue.stats())
     const answers: unknown[] = [
       stats,
       tasks.map(({ task, waiting, delayed, dead }) => [task, waiting, delayed, dead]),
