@@ -141,3 +141,15 @@ test.each([1, 2])('memory limit - replaces %d copies behind a shell, and fails n
   expect(up.stderr).toMatch(/it used 2\d\d MB of memory, above its limit of 150 MB/)
   expect((await cluster.status()).programs).toMatchObject([{ restarts: nodes, failures: nodes }])
 })
+
+test('memory limit - the last healthy copy keeps serving if its successor fails', async () => {
+  const { conclave, cluster, untilUp, write } = await open({ 'app.cjs': LEAKY })
+  const port = await freePort()
+  const up = conclave(`up -n 1 --listen ${port} --max-memory 150MB -- node app.cjs`)
+  const [copy] = await untilUp(1)
+  await eventually(async () => (await cluster.status()).programs![0]!.memoryBytes! > 0, { everyMs: 200 })
+  write('app.cjs', 'process.exit(3)')
+  process.kill(copy!.pid!, 'SIGUSR2')
+  await eventually(() => expect(up.stderr).toMatch(/stays above its memory limit: .*exit code 3/))
+  expect(Number(await ask(port))).toBe(copy!.pid)
+})

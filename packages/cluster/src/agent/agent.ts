@@ -175,10 +175,8 @@ export class Agent {
         : new MemoryLimit(this.#places, {
             maxBytes,
             logger: this.#logger,
-            replaceBeside: (copy, problem) =>
-              this.#newRestart({ trialMs: 0 })
-                .replaceBeside(copy, problem)
-                .catch(this.#warn('a copy stops before its successor is up')),
+            clock: this.#platform.clock,
+            replaceBeside: (copy, problem) => this.#newRestart({ trialMs: 0 }).replaceBeside(copy, problem),
           })
     const intervalMs = limit === undefined ? USAGE_INTERVAL_MS : MEMORY_INTERVAL_MS
     for (let pauseMs = MEMORY_INTERVAL_MS; ; pauseMs = intervalMs) {

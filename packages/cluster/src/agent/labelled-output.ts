@@ -60,10 +60,10 @@ export class LabelledOutput {
   #takeLine(): string {
     const line = this.#rest.slice(0, MAX_LINE_BYTES)
     this.#rest = this.#rest.slice(MAX_LINE_BYTES)
-    const value = line.startsWith('{') ? parseJson(Buffer.from(line, 'latin1')) : undefined
+    const value = line.trimStart().startsWith('{') ? parseJson(Buffer.from(line, 'latin1')) : undefined
     if (!isRecord(value)) return `${this.#label} | ${line}\n`
     // Serializing the value again would round large numbers.
-    return `{"conclaveCopy":"${this.#label}"${Object.keys(value).length === 0 ? '' : ','}${line.slice(1)}\n`
+    return `{"conclaveCopy":"${this.#label}"${Object.keys(value).length === 0 ? '' : ','}${line.trimStart().slice(1)}\n`
   }
 
   #write(output: string): void {

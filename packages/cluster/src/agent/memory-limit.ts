@@ -1,13 +1,16 @@
-import type { Logger } from '@conclave/core'
+import { messageOf, type Clock, type Logger } from '@conclave/core'
 import type { Copy } from './copy.ts'
 import type { Replicas } from './replicas.ts'
 
 export const MEMORY_INTERVAL_MS = 2_000
+/** The pause after the successor of the last healthy copy has failed. */
+const RETRY_DELAY_MS = 30_000
 
 export interface MemoryLimitOptions {
   readonly maxBytes: number
+  readonly clock: Clock
   readonly logger: Logger
-  /** Starts a successor before the copy stops, if the program allows that. Never rejects. */
+  /** Starts a successor before the copy stops, if the program allows that. Rejects if the successor fails. */
   readonly replaceBeside: (copy: Copy, problem: string) => Promise<void>
 }
 
@@ -17,6 +20,7 @@ export class MemoryLimit {
   readonly #options: MemoryLimitOptions
   /** These copies have been within the limit, so a successor is worth waiting for. */
   readonly #proven = new WeakSet<Copy>()
+  readonly #sparedUntilMs = new WeakMap<Copy, number>()
   #isReplacing = false
 
   constructor(replicas: Replicas, options: MemoryLimitOptions) {
@@ -25,10 +29,11 @@ export class MemoryLimit {
   }
 
   enforce(memory: ReadonlyMap<Copy, number>): void {
-    const { maxBytes, logger } = this.#options
+    const { maxBytes, logger, clock } = this.#options
     for (const [copy, bytes] of [...memory].sort(([, a], [, b]) => b - a)) {
       if (bytes <= maxBytes) this.#proven.add(copy)
       if (bytes <= maxBytes || copy.isStopping || copy.state === 'down') continue
+      if (clock.nowMs() < (this.#sparedUntilMs.get(copy) ?? -Infinity)) continue
       // A copy that is starting or on trial serves nobody, so it need not wait for its turn.
       const isServing = copy.isHealthy && this.#replicas.wanted.includes(copy)
       if (isServing && this.#isReplacing) continue
@@ -44,12 +49,18 @@ export class MemoryLimit {
     this.#isReplacing = true
     // An overlap costs memory, so only the last healthy copy gets one.
     const isLast = !replicas.running.some(each => each !== copy && each.isHealthy)
-    if (isLast && this.#proven.has(copy)) await this.#options.replaceBeside(copy, problem)
-    copy.stop(problem)
-    await replicas.until(() => {
-      const successor = replicas.wanted.find(({ place }) => place === copy.place)
-      return successor !== copy && successor?.state !== 'starting'
-    })
+    const { replaceBeside, logger, clock } = this.#options
+    try {
+      if (isLast && this.#proven.has(copy)) await replaceBeside(copy, problem)
+      copy.stop(problem)
+      await replicas.until(() => {
+        const successor = replicas.wanted.find(({ place }) => place === copy.place)
+        return successor !== copy && successor?.state !== 'starting'
+      })
+    } catch (error) {
+      this.#sparedUntilMs.set(copy, clock.nowMs() + RETRY_DELAY_MS)
+      logger.log('warn', 'the last healthy copy stays above its memory limit', { reason: messageOf(error) })
+    }
     this.#isReplacing = false
   }
 }

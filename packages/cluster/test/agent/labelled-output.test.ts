@@ -13,7 +13,7 @@ const sourceOf = (chunks: readonly (Buffer | string)[]) => Readable.from(chunks,
 test.each([
   ['größe\n\nlast', 'web.0 | größe\nweb.0 | \nweb.0 | last\n'],
   ['{"id":9007199254740993,"ä":1}\n', '{"conclaveCopy":"web.0","id":9007199254740993,"ä":1}\n'],
-  ['{ }\r\n', '{"conclaveCopy":"web.0" }\r\n'],
+  [' { }\r\n', '{"conclaveCopy":"web.0" }\r\n'],
   ['{ a: 1 }\n', 'web.0 | { a: 1 }\n'],
 ])('output - %j arrives byte by byte', async (input, expected) => {
   const { sink, text } = reader()

@@ -49,6 +49,8 @@ async function scale(nodes: number | undefined, options: ScaleOptions, command: 
     const status = await cluster.status()
     const agents = status.agents.filter(({ program }) => program === name)
     const hosts = count(agents.length, 'agent')
+    if (name === undefined && agents.length === 0 && status.agents.length > 0)
+      warn('all agents have a name, so their targets stay; add --name to reset one.')
     if (target === null) return say(`Each agent keeps its own number of nodes: ${hosts}.`)
     if (name !== undefined) return tellOfProgram(name, target, { ...status, agents })
     say(`The cluster keeps ${describeTarget(target)} alive, on ${hosts}.`)
