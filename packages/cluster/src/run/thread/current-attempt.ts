@@ -22,7 +22,8 @@ const attemptScope = new AsyncLocalStorage<Scope>()
 
 /** Runs users' code in an async resource of its own, so that its `enterWith` reaches no other task. */
 export function runIsolated<T>(scope: Scope, run: () => T): T {
-  return new AsyncResource('ConclaveTask').runInAsyncScope(() => attemptScope.run(scope, run))
+  // The scope comes first, because `HolderDisplay` reads it when the resource is entered.
+  return attemptScope.run(scope, () => new AsyncResource('ConclaveTask').runInAsyncScope(run))
 }
 
 export function currentBatch(): BatchScope | undefined {
