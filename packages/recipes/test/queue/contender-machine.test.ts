@@ -89,7 +89,7 @@ const KINDS: Record<string, SimulatedRule> = {
   'election with priorities': {
     rule: electionRule('predecessor'),
     takesOffice: true,
-    names: [0, 1, 2].map(candidateName),
+    names: [0, 1, 2].map(priority => candidateName(priority)),
   },
 }
 
