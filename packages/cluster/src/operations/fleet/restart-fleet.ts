@@ -91,7 +91,7 @@ async function chooseAgents(
   const where = host === undefined ? '' : ` on ${host}`
   if (agents.length === 0 && name !== undefined)
     throw new UsageError(
-      `no agent${where} runs the program '${name}'; the named programs are: ${namesOf(onHost).join(', ') || 'none'}`,
+      `no agent${where} runs the program '${name}'; the named programs${where} are: ${namesOf(onHost).join(', ') || 'none'}`,
     )
   if (agents.length === 0) demandUnnamed('restart', onHost)
   if (agents.length === 0)

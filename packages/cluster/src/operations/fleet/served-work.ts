@@ -1,5 +1,6 @@
 import { handlerNameOf } from '../../base/tasks/task-names.ts'
 import { isTaskNamed } from '../../base/tasks/task.ts'
+import { CALLS_QUEUE } from '../../queues/model/calls-queue.ts'
 import type { ServedWork } from '../../base/znodes/program-records.ts'
 import type { BacklogSpec } from '../../dispatch/backlog.ts'
 import type { WorkerLoad } from '../../dispatch/worker-load.ts'
@@ -47,9 +48,11 @@ export function wakesFor(
   const { queues, tasks } = own
   if (hasQueue(own) || Math.max(queues.length, tasks.length) >= MAX_SERVED_NAMES) return true
   if (named.some(hasQueue)) return false
-  if (tasks.some(task => isTaskNamed(task, spec.task))) return true
+  // A module's functions run the tasks of any queue. Handlers only help with jobs and calls.
+  const functions = queues.length === 0 ? tasks : tasks.filter(task => task.includes('#'))
+  if (functions.some(task => isTaskNamed(task, spec.task))) return true
   return (
-    queue === undefined &&
+    (queue === undefined || queue === CALLS_QUEUE) &&
     queues.some(each => handlerNameOf({ queue: each, handlers: tasks }, spec) !== undefined)
   )
 }

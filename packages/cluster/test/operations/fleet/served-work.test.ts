@@ -10,6 +10,7 @@ const NAMED = [MAILER, TEXTER, MODULE]
 test.each([
   [{ queue: 'mails', task: 'new' }, [MAILER]],
   [{ queue: 'sms', task: 'send' }, [TEXTER]],
+  [{ queue: 'other', task: 'send' }, [undefined]],
   [{ queue: 'other', task: 'other' }, [undefined]],
   [{ queue: 'other', task: 'resize' }, [undefined, MODULE]],
   [{ task: 'send' }, [undefined, MAILER]],
