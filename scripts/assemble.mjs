@@ -12,7 +12,7 @@ import { cpSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { codeOf, dataFiles, manifests, tracingHints } from './assemble/code.mjs'
-import { withTabs } from './assemble/indentation.mjs'
+import { compactPrograms, withTabs } from './assemble/indentation.mjs'
 import { workspaceFile } from './assemble/specifiers.mjs'
 import { addThreadCopies } from './assemble/threads.mjs'
 import { placeOfTypes, typesOf } from './assemble/types.mjs'
@@ -36,6 +36,7 @@ export async function assemble(folder) {
   await Promise.all([...modules].map(async ([path, code]) => modules.set(path, await withTabs(code))))
   await addVendor(modules)
   await addThreadCopies(modules)
+  await compactPrograms(modules)
   const atRunTime = new Map([...modules, ...manifests()])
   const files = [
     ...atRunTime,

@@ -15,3 +15,11 @@ export async function withTabs(code) {
     .replace(SOURCE_NOTE, '')
     .replace(LINE_START, start => (inTexts.has(start) ? start : start.replaceAll('  ', '\t')))
 }
+
+/** Removes the white space of the programs that Conclave starts, which users never step into. Stack traces keep their names. */
+export async function compactPrograms(files) {
+  for (const [path, code] of files) {
+    if (!path.includes('/dist/program/')) continue
+    files.set(path, (await transform(code, { minifyWhitespace: true, lineLimit: 200 })).code)
+  }
+}
