@@ -2,7 +2,16 @@ import { once } from 'node:events'
 import { isDeepStrictEqual } from 'node:util'
 import { Worker } from 'node:worker_threads'
 import type { OpenStablePort, StablePort, StablePortOptions } from '@conclave/cluster'
-import { ListenError, messageOf, nodeClock, type Endpoint, type Logger, type Timer } from '@conclave/core'
+import {
+  codeOf,
+  formatEndpoint,
+  ListenError,
+  messageOf,
+  nodeClock,
+  type Endpoint,
+  type Logger,
+  type Timer,
+} from '@conclave/core'
 import { builtModule } from '../../built-module.ts'
 import type { FromProxy, ToProxy } from './messages.ts'
 
@@ -16,7 +25,11 @@ export const openStablePort: OpenStablePort = async (options, logger) => {
     await once(proxy.spawn(), 'message')
   } catch (error) {
     await proxy.close()
-    throw new ListenError({ host, port }, error)
+    const failure = new ListenError({ host, port }, error)
+    // The usual advice, port 0, would give no stable port.
+    if (codeOf(error) === 'EADDRINUSE')
+      failure.message = `cannot listen on ${formatEndpoint({ host, port })}: the port is in use; choose another`
+    throw failure
   }
   return proxy
 }
