@@ -117,6 +117,23 @@ for (const { way, tags = [], command, folder, install } of WAYS)
       expect(installed.length).toBeLessThanOrEqual(20)
     })
 
+    test('install - in a task module, one bad input of a batch fails only its own task', async () => {
+      project.write({
+        'rows.js': `import { batched } from 'conclave'
+export const save = batched(rows => { if (rows.includes('bad')) throw new Error('bad row') }, { size: 3, waitMs: 5_000 })`,
+        'batch.js': `import { testCluster } from 'conclave/testing'
+const local = await testCluster({ tasks: new URL('./rows.js', import.meta.url) })
+const tasks = await local.cluster.queue('rows').addMany(['a', 'bad', 'b'].map(input => ({ task: 'save', input })))
+for (const { status } of await Promise.allSettled(tasks.map(task => task.result()))) console.log(status)
+await local.close()`,
+      })
+      expect(await project.run([process.execPath, 'batch.js'])).toEqual([
+        'fulfilled',
+        'rejected',
+        'fulfilled',
+      ])
+    })
+
     test('install - this test uses every command', async () => {
       const help = await project.run([conclave, '--help'])
       const commands = help.flatMap(line => /^ {2}([a-z][\w-]*)/.exec(line)?.[1] ?? [])

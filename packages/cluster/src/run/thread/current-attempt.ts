@@ -1,5 +1,6 @@
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
-import { RunningAttempt } from './attempt.ts'
+import { CONCLAVE_VERSION } from '../../base/members/version.ts'
+import type { RunningAttempt } from './attempt.ts'
 
 /** The code of a step's function. */
 interface StepScope {
@@ -17,8 +18,12 @@ interface BatchScope {
 
 type Scope = RunningAttempt | StepScope | BatchScope | undefined
 
+/** A task thread's bundle and the library that a task module imports each contain this file. Other releases have other scopes. */
+const STORAGE = Symbol.for(`conclave.attemptScope@${CONCLAVE_VERSION}`)
+const globals = globalThis as { [STORAGE]?: AsyncLocalStorage<Scope> }
+
 /** All hosts of a thread share one storage, because each storage slows down every promise of the thread. */
-const attemptScope = new AsyncLocalStorage<Scope>()
+const attemptScope = (globals[STORAGE] ??= new AsyncLocalStorage<Scope>())
 
 /** Runs users' code in an async resource of its own, so that its `enterWith` reaches no other task. */
 export function runIsolated<T>(scope: Scope, run: () => T): T {
@@ -34,7 +39,7 @@ export function currentBatch(): BatchScope | undefined {
 /** Returns the attempt whose code runs. */
 export function currentAttempt(): RunningAttempt | undefined {
   const scope = attemptScope.getStore()
-  return scope instanceof RunningAttempt ? scope : scope?.attempt
+  return scope !== undefined && 'spec' in scope ? scope : scope?.attempt
 }
 
 /** Returns the attempts that cannot end before the running code does. */
