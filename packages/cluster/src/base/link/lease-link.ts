@@ -25,6 +25,7 @@ export class LeaseLink {
   readonly #everyMs: number
   #timer: Timer | undefined
   #isClosed = false
+  #isUnanswered = false
 
   constructor(connection: Connection, clock: Clock, offer: LeaseOffer, handler: LeaseLinkHandler) {
     this.#clock = clock
@@ -62,11 +63,14 @@ export class LeaseLink {
       term: this.#term,
       sentAt: [clock.nowMs(), clock.wallMs()],
       hasGrace: this.#handler.hasGrace(),
+      isUnanswered: this.#isUnanswered || undefined,
     } satisfies LeaseRequest)
+    this.#isUnanswered = true
   }
 
   #onAnswer(answer: LeaseAnswer): void {
     if (this.#isClosed) return
+    this.#isUnanswered = false
     const hadGrace = this.#handler.hasGrace()
     this.#handler.onAnswer(answer)
     // Renew at once when the grace has changed, because the leader waits for that confirmation.

@@ -27,6 +27,8 @@ export interface LeaseRequest {
   readonly sentAt: Moment
   /** The worker still relies on the grace of a hub that has stopped. */
   readonly hasGrace: boolean
+  /** No answer has arrived since the previous request. Workers before 0.7.0 never set this. */
+  readonly isUnanswered?: true | undefined
 }
 
 export type LeaseAnswer =

@@ -11,7 +11,9 @@ import type { LeaseRecord } from './lease-record.ts'
 const CHECK_MS = 250
 /** All renewals within this time share one write. */
 const WRITE_MS = 100
-/** After this silence, the worker gets no new tasks, and users see it as absent. */
+/** Up to this many workers, a new link gets its own write. Each write visits all workers. */
+const MAX_EAGER_HOLDERS = 64
+/** After this silence in either direction, the worker gets no new tasks, and users see it as absent. */
 export const SILENT_MS = 3_000
 
 /**
@@ -69,10 +71,12 @@ export type LeaseEffect =
 interface Holder {
   heardAtMs: number
   /** The latest request without an answer. */
-  sentAt: Moment | undefined
+  sentAt?: Moment | undefined
+  /** When the leader sent the first answer that the worker has not acknowledged. */
+  answeredAtMs?: number | undefined
   /** The queues whose leases still ran when the worker was last given up. Set only while it is given up. */
-  except: readonly string[] | undefined
-  isSilent: boolean
+  except?: readonly string[] | undefined
+  isSilent?: boolean
 }
 
 interface Write {
@@ -86,11 +90,8 @@ export class LeaseMachine implements Machine<LeaseEvent, LeaseEffect> {
   readonly #options: LeaseMachineOptions
   readonly #holders = new Map<string, Holder>()
   readonly #graced: Set<string>
-  /**
-   * The workers that the record names as given up. Such a worker gets its next answer only after a further
-   * write.
-   */
-  readonly #lapsed: Set<string>
+  /** The workers that are given up, with their silence before this term. Their next answer needs a further write. */
+  readonly #lapsed: Map<string, number>
   /** Earlier lease terms, which workers may still hold. No answer has granted them since `sinceMs`. */
   #former: { readonly terms: LeaseTerms; readonly sinceMs: number }[] = []
   #wanted: LeaseTerms
@@ -108,7 +109,7 @@ export class LeaseMachine implements Machine<LeaseEvent, LeaseEffect> {
     this.#options = options
     this.#wanted = options.wanted()
     this.#graced = new Set(record?.graced)
-    this.#lapsed = new Set(record?.lapsed.map(([nodeId]) => nodeId))
+    this.#lapsed = new Map(record?.lapsed)
     if (record !== undefined) this.#former.push({ terms: record.terms, sinceMs: officeAtMs })
   }
 
@@ -182,7 +183,7 @@ export class LeaseMachine implements Machine<LeaseEvent, LeaseEffect> {
     readonly lapsed: readonly string[]
     readonly graced: readonly string[]
   } {
-    return { holders: this.#holders.size, lapsed: [...this.#lapsed], graced: [...this.#graced] }
+    return { holders: this.#holders.size, lapsed: [...this.#lapsed.keys()], graced: [...this.#graced] }
   }
 
   validate(): void {
@@ -196,11 +197,10 @@ export class LeaseMachine implements Machine<LeaseEvent, LeaseEffect> {
         return this.#found(event.nodeId, event.nowMs)
       case 'allFound':
         for (const ids of [this.#graced, this.#lapsed])
-          for (const nodeId of ids) if (!this.#holders.has(nodeId)) ids.delete(nodeId)
+          for (const nodeId of ids.keys()) if (!this.#holders.has(nodeId)) ids.delete(nodeId)
         return
       case 'linked':
-        // Write at once, so that a new link does not wait for its first lease.
-        this.#writeAtMs = 0
+        if (this.#holders.size <= MAX_EAGER_HOLDERS) this.#writeAtMs = 0
         return void this.#hear(event.nodeId, event.nowMs)
       case 'asked':
         return this.#asked(event.nodeId, event.request, event.nowMs)
@@ -227,34 +227,40 @@ export class LeaseMachine implements Machine<LeaseEvent, LeaseEffect> {
 
   #found(nodeId: string, nowMs: number): void {
     const { record, memory, officeAtMs } = this.#options
-    const silentMs = record?.lapsed.find(([id]) => id === nodeId)?.[1] ?? 0
+    const silentMs = this.#lapsed.get(nodeId) ?? 0
     const rememberedMs = record?.by === memory.id ? memory.heardAtMs.get(nodeId) : undefined
     const heardAtMs = Math.min(officeAtMs - silentMs, rememberedMs ?? Infinity)
-    this.#holders.set(nodeId, { heardAtMs, sentAt: undefined, except: undefined, isSilent: false })
+    this.#holders.set(nodeId, { heardAtMs })
     if (silentMs > 0) this.#checkAtMs = nowMs
   }
 
-  #hear(nodeId: string, nowMs: number): Holder {
+  /** A worker that misses the answers would miss tasks too, so its requests alone do not end its silence. */
+  #hear(nodeId: string, nowMs: number, isUnanswered = false): Holder {
     const known = this.#holders.get(nodeId)
-    const holder = { heardAtMs: nowMs, sentAt: known?.sentAt, except: undefined, isSilent: false }
+    const answeredAtMs = isUnanswered ? known?.answeredAtMs : undefined
+    const isSilent = nowMs - (answeredAtMs ?? nowMs) >= SILENT_MS
+    if (isSilent !== this.isSilent(nodeId)) this.#effects.push({ type: 'silence', nodeId })
+    const holder = { heardAtMs: nowMs, sentAt: known?.sentAt, answeredAtMs, isSilent }
     this.#holders.set(nodeId, holder)
-    if (known?.isSilent === true) this.#effects.push({ type: 'silence', nodeId })
     return holder
   }
 
-  #asked(nodeId: string, { sentAt, hasGrace }: LeaseRequest, nowMs: number): void {
-    const holder = this.#hear(nodeId, nowMs)
+  #answer(nodeId: string, sentAt: Moment, nowMs: number): void {
+    const holder = this.#holders.get(nodeId)
+    if (holder !== undefined) holder.answeredAtMs ??= nowMs
+    this.#lapsed.delete(nodeId)
+    this.#effects.push({ type: 'answer', nodeId, sentAt, terms: this.#granted! })
+  }
+
+  #asked(nodeId: string, { sentAt, hasGrace, isUnanswered }: LeaseRequest, nowMs: number): void {
+    const holder = this.#hear(nodeId, nowMs, isUnanswered)
     // A request without a grace ends the worker's grace, except while the hub stops. The worker may then have
     // sent it before the grace arrived.
     if (!hasGrace && this.#stop === undefined && this.#graced.delete(nodeId)) this.#isOutdated = true
-    const terms = this.#granted
-    if (terms !== undefined && !this.#lapsed.has(nodeId) && this.#options.isInOffice()) {
-      holder.sentAt = undefined
-      this.#effects.push({ type: 'answer', nodeId, sentAt, terms })
-    } else {
-      holder.sentAt = sentAt
-      this.#isOutdated = true
-    }
+    const needsWrite = this.#granted === undefined || this.#lapsed.has(nodeId) || !this.#options.isInOffice()
+    holder.sentAt = needsWrite ? sentAt : undefined
+    if (needsWrite) this.#isOutdated = true
+    else this.#answer(nodeId, sentAt, nowMs)
   }
 
   #check(nowMs: number): void {
@@ -270,7 +276,8 @@ export class LeaseMachine implements Machine<LeaseEvent, LeaseEffect> {
     const terms = this.termsAt(nowMs)
     for (const [nodeId, holder] of this.#holders) {
       const silentMs = nowMs - holder.heardAtMs
-      if (silentMs < Math.min(SILENT_MS, terms.leaseMs)) continue
+      const unacknowledgedMs = nowMs - (holder.answeredAtMs ?? nowMs)
+      if (Math.max(silentMs, unacknowledgedMs) < SILENT_MS && silentMs < terms.leaseMs) continue
       if (!holder.isSilent) this.#effects.push({ type: 'silence', nodeId })
       holder.isSilent = true
       if (this.#write === undefined && lapseOf(holder, silentMs, terms) !== undefined) this.#isOutdated = true
@@ -287,7 +294,7 @@ export class LeaseMachine implements Machine<LeaseEvent, LeaseEffect> {
       else if (silentMs >= terms.leaseMs) lapsed.push([nodeId, silentMs])
       holder.sentAt = undefined
     }
-    for (const [nodeId] of lapsed) this.#lapsed.add(nodeId)
+    for (const [nodeId] of lapsed) if (!this.#lapsed.has(nodeId)) this.#lapsed.set(nodeId, 0)
     const { recordedTerm, announces } = this.#stop ?? {}
     const record = { by: this.#options.memory.id, terms, lapsed, graced: [...this.#graced], recordedTerm }
     this.#write = { record, requests, atMs: nowMs, announces, wanted: this.#wanted }
@@ -299,13 +306,10 @@ export class LeaseMachine implements Machine<LeaseEvent, LeaseEffect> {
 
   #written(nowMs: number): void {
     const { record, requests, atMs, announces, wanted } = this.#write!
-    const terms = (this.#granted = shorterOf(wanted, this.#wanted))
+    this.#granted = shorterOf(wanted, this.#wanted)
     this.#write = undefined
     this.#isOutdated ||= wanted !== this.#wanted
-    for (const [nodeId, sentAt] of requests) {
-      this.#lapsed.delete(nodeId)
-      this.#effects.push({ type: 'answer', nodeId, sentAt, terms })
-    }
+    for (const [nodeId, sentAt] of requests) this.#answer(nodeId, sentAt, nowMs)
     for (const [nodeId, silentMs] of record.lapsed) {
       const holder = this.#holders.get(nodeId)
       if (holder === undefined || holder.heardAtMs >= atMs) continue

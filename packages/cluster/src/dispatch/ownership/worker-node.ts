@@ -9,7 +9,7 @@ export type NodeState =
   | 'expected'
   /** Only this state gets new tasks. */
   | 'linked'
-  /** The link is open, but the node has stopped renewing its lease. */
+  /** The link is open, but the node has stopped renewing its lease, or misses the answers. */
   | 'silent'
   /** The node has had no link for too long, so it keeps only its exclusive tasks. */
   | 'absent'

@@ -23,6 +23,8 @@ export class Host {
   onState: (state: Host['state']) => void = () => {}
   state: 'running' | 'frozen' | 'dead' = 'running'
   isCutOff = false
+  /** Like `isCutOff`, but only for the bytes to this host, or only for the bytes from it. */
+  blocked: 'in' | 'out' | undefined
   /** Like `isCutOff`, but only for the hosts with these names. */
   readonly partedFrom = new Set<string>()
   /** The time that bytes need to or from another host. */
@@ -124,6 +126,7 @@ export class Host {
 
   reconnect(): void {
     this.isCutOff = false
+    this.blocked = undefined
     this.partedFrom.clear()
     this.#wires.update()
   }

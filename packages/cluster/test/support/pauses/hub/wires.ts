@@ -14,6 +14,7 @@ interface Host {
   readonly state: 'running' | 'frozen' | 'dead'
   readonly isAwake: boolean
   readonly isCutOff: boolean
+  readonly blocked: 'in' | 'out' | undefined
   readonly partedFrom: ReadonlySet<string>
   readonly latencyMs: number
   run(code: () => void): void
@@ -227,7 +228,8 @@ export class WireEnd implements Connection {
         : this.host.state !== 'frozen'
     const isCut = (from: WireEnd): boolean =>
       from.host.isCutOff || from.host.partedFrom.has(from.other.host.name)
-    const isParted = !this.#isClosed && !this.#isLocal && (isCut(this) || isCut(this.other))
+    const isBlocked = this.host.blocked === 'in' || this.other.host.blocked === 'out'
+    const isParted = !this.#isClosed && !this.#isLocal && (isBlocked || isCut(this) || isCut(this.other))
     if (!isReady || isParted || isUnsent) return false
     if (dueMs <= clock.nowMs()) return true
     if (this.#wakesAtMs !== dueMs) clock.setTimer(dueMs - clock.nowMs(), () => this.update())
