@@ -14,7 +14,7 @@ import { RETURNED, type AttemptResult } from '../base/tasks/outcome.ts'
 import { decodeQueuedInput } from '../base/tasks/queued-input.ts'
 import { holdsOthers, postponementOf } from '../base/tasks/retry-later.ts'
 import { Interleaver } from './interleaver.ts'
-import { processMs } from './permit/thread-permit.ts'
+import { processMoment } from './permit/thread-permit.ts'
 import { ProgressReports } from './progress-reports.ts'
 import type { Attempt, AttemptOutcome, AttemptSpec, AttemptStart } from './run-events.ts'
 import { timeLeftFor, type StopTerms } from './permit/stop-terms.ts'
@@ -287,11 +287,11 @@ export class Assignments {
   }
 
   /** A freeze or a slow network may have delayed the assignment, so its arrival says nothing about its age. */
-  #toProcessMs(assignedAt: Moment): number {
-    const nowMs = processMs()
-    const ageMs = elapsedMs(assignedAt, momentOf(this.#clock))
+  #toProcessMoment(assignedAt: Moment): Moment {
+    const [nowMs, wallMs] = processMoment()
+    const ageMs = Math.max(0, elapsedMs(assignedAt, momentOf(this.#clock)))
     if (ageMs > USUAL_DELAY_MS) this.reportClock()
-    return nowMs - Math.max(0, ageMs)
+    return [nowMs - ageMs, wallMs - ageMs]
   }
 
   #onAssign(message: LeaderMessage & { readonly type: 'assign' }, inputs: readonly string[]): void {
@@ -318,7 +318,7 @@ export class Assignments {
       attempts: message.attempts,
       isPaced: message.isPaced,
       isAtMostOnce: message.isAtMostOnce,
-      assignedAtMs: message.assignedAt && this.#toProcessMs(message.assignedAt),
+      assignedAt: message.assignedAt && this.#toProcessMoment(message.assignedAt),
       fencingToken: BigInt(fencingToken),
       leaderToken: this.#leaderToken,
     }

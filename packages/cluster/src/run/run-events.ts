@@ -1,3 +1,4 @@
+import type { Moment } from '../base/link/moment.ts'
 import type { AttemptRecorder } from '../base/tasks/attempt-log.ts'
 import type { Ending } from '../base/tasks/outcome.ts'
 import type { AbortReason } from '../base/tasks/task-abort.ts'
@@ -28,8 +29,8 @@ export interface AttemptSpec {
   readonly isPaced?: true | undefined
   /** See the message `assign`. */
   readonly isAtMostOnce?: true | undefined
-  /** By `processMs`. `QueuedExtras.expiresInMs` counts from this time. */
-  readonly assignedAtMs?: number | undefined
+  /** By `processMoment`. `QueuedExtras.expiresInMs` counts from this time. */
+  readonly assignedAt?: Moment | undefined
   readonly fencingToken: bigint
   readonly leaderToken: bigint
 }

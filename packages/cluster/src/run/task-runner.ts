@@ -95,7 +95,7 @@ export class TaskRunner {
   #record: CodeRecord | undefined
   #loadError: string | undefined
   #nextId = 1
-  /** See `LeaderContact`. */
+  /** See `ThreadPermit.checkStep`. */
   #inheritedId = 0
 
   constructor(options: TaskRunnerOptions, handler: TaskRunnerHandler) {

@@ -54,7 +54,7 @@ export interface StepLine {
 export interface StepMail {
   readonly ids: number[]
   readonly lines: string[]
-  /** See `LeaderContact`. `pong` follows. */
+  /** See `ThreadPermit.checkStep`. `pong` follows. */
   readonly hasPing?: true
 }
 
@@ -85,7 +85,7 @@ export type ThreadCommand =
   | { readonly type: 'journal'; readonly ids: readonly number[]; readonly lines: readonly string[] }
   /** The worker has a new link to a leader. */
   | { readonly type: 'relinked' }
-  /** See `LeaderContact`. */
+  /** See `ThreadPermit.checkStep`. */
   | { readonly type: 'pong'; readonly inheritedId: number }
   /** See `ThreadPermit.onAnswer`. The attempts up to `staleId` are from an expired session. */
   | { readonly type: 'permit'; readonly untilMs: number | undefined; readonly staleId: number }

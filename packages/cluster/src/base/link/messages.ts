@@ -121,7 +121,7 @@ type WorkerBody =
   | { readonly type: 'waits'; readonly waits: readonly WaitItem[] }
   /** Updates `WorkerIntroduction.sentAt`. Leaders before 0.7.0 ignore this. */
   | { readonly type: 'clock'; readonly sentAt: Moment }
-  /** See `LeaderContact`. */
+  /** See `ThreadPermit.checkStep`. */
   | { readonly type: 'stepPing' }
   /** The worker has obeyed a strict `recall`, and all messages before it. */
   | { readonly type: 'recalled' }

@@ -91,6 +91,7 @@ export class AttemptHost {
     this.#jobs = new ThreadJobs(this.#values, (number, question) => send({ type: 'job', number, question }))
     this.#permit = new ThreadPermit({
       ask: () => send({ type: 'needsPermit' }),
+      wakeNode: () => this.#wakeNodeSoon(),
       stop: mustStop => {
         for (const each of this.running)
           if (mustStop({ spec: each.spec, number: each.context.attempt, input: each.line })) this.#stop(each)
@@ -150,7 +151,7 @@ export class AttemptHost {
       case 'relinked':
         return this.#services.steps.onRelinked()
       case 'pong':
-        return this.#services.steps.contact.onPong(command.inheritedId)
+        return this.#permit.onPong(command.inheritedId)
       case 'permit':
         return this.#permit.onAnswer(command.untilMs, command.staleId)
       case 'terms':

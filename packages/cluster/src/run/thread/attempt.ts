@@ -10,7 +10,8 @@ import type { StepFunctions } from '../../base/tasks/step-functions.ts'
 import type { WaitTarget } from '../../base/tasks/task-wait.ts'
 import type { TaskContext } from '../../base/tasks/task.ts'
 import { INTERRUPTED, mayBeginAgain } from '../interruptions.ts'
-import { processMs, stopwatch, type ThreadPermit } from '../permit/thread-permit.ts'
+import { elapsedMs } from '../../base/link/moment.ts'
+import { processMoment, type ThreadPermit } from '../permit/thread-permit.ts'
 import type { AttemptSpec, ThreadOutcome } from '../run-events.ts'
 import type { Replay } from '../steps/replay.ts'
 import type { Origin, ThreadChunk, ThreadMessage } from '../thread-messages.ts'
@@ -83,7 +84,6 @@ export class RunningAttempt {
   programs: Set<{ kill(signal: NodeJS.Signals): unknown }> | undefined = undefined
   /** Set while the task repeats recorded work. Publishing that work's progress would move a progress bar backwards. */
   #replayed: { progress?: unknown } | undefined
-  readonly #expiresInMs: (() => number) | undefined
   #pausedAtMs: number | undefined
   #startedAtMs = realClock.nowMs()
   #end: AttemptEnd | undefined
@@ -106,7 +106,6 @@ export class RunningAttempt {
     if (this.journal !== undefined && this.journal.length > 0) this.#replayed = {}
     this.extras = queued?.extras
     this.inlineBytes = queued?.extras?.inlineBytes
-    this.#expiresInMs = countdownOf(this.spec, this.extras)
     const place = {
       jobId: queued?.taskId ?? this.spec.ownerId,
       index: queued === undefined ? this.index : 0,
@@ -130,7 +129,9 @@ export class RunningAttempt {
 
   /** The time until the task's deadline. A task that has called a step has started in time. */
   get expiresInMs(): number {
-    return this.replay === undefined ? (this.#expiresInMs?.() ?? Infinity) : Infinity
+    const { assignedAt } = this.spec
+    if (assignedAt === undefined || this.replay !== undefined) return Infinity
+    return (this.extras?.expiresInMs ?? Infinity) - elapsedMs(assignedAt, processMoment())
   }
 
   get mayRestart(): boolean {
@@ -252,16 +253,6 @@ export class RunningAttempt {
     if (!this.#isDiagnosed) this.diagnostics?.onEnded?.(ending)
     this.#isDiagnosed = true
   }
-}
-
-function countdownOf(
-  { assignedAtMs }: AttemptSpec,
-  extras: QueuedExtras | undefined,
-): (() => number) | undefined {
-  if (assignedAtMs === undefined || extras?.expiresInMs === undefined) return undefined
-  const ageMs = stopwatch()
-  const leftMs = assignedAtMs + extras.expiresInMs - processMs()
-  return () => leftMs - ageMs()
 }
 
 /** What a task sees of its attempt. All members are own and enumerable, so that `{ ...context }` has them. */

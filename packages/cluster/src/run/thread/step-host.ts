@@ -9,7 +9,6 @@ import type { ThreadValues } from '../../storage/values/thread-values.ts'
 import { Replay, type JobPorts, type ReplayPorts } from '../steps/replay.ts'
 import type { StepMail, ThreadMessage } from '../thread-messages.ts'
 import type { RunningAttempt } from './attempt.ts'
-import { LeaderContact } from '../permit/leader-contact.ts'
 import type { ThreadPermit } from '../permit/thread-permit.ts'
 
 export interface StepHostPorts extends Pick<ReplayPorts, 'nameOf' | 'currentStep'> {
@@ -25,7 +24,6 @@ export interface StepHostPorts extends Pick<ReplayPorts, 'nameOf' | 'currentStep
 
 /** Serves the attempts of a thread that use steps. They share each turn of the event loop. */
 export class StepHost {
-  readonly contact = new LeaderContact(() => this.#ports.wakeNode())
   readonly #ports: StepHostPorts
   /** By the id of the attempt. */
   readonly #replays = new YoungMap<number, Replay>()
@@ -67,7 +65,7 @@ export class StepHost {
   takeMail(): StepMail | undefined {
     const mail = this.#mail
     this.#mail = undefined
-    return this.contact.takePing() ? { ids: [], lines: [], ...mail, hasPing: true } : mail
+    return this.#ports.permit.takePing() ? { ids: [], lines: [], ...mail, hasPing: true } : mail
   }
 
   onJournal(ids: readonly number[], lines: readonly string[]): void {
@@ -76,24 +74,13 @@ export class StepHost {
   }
 
   onRelinked(): void {
-    this.contact.onRelinked()
+    this.#ports.permit.onRelinked()
     for (const replay of this.#replays.values()) replay.onRelinked()
   }
 
   #open(attempt: RunningAttempt, queue: string): Replay {
     const { id, spec } = attempt
     const { nameOf, currentStep, values, permit } = this.#ports
-    const { contact } = this
-    /** The link over which the attempt has last caught up with its journal. */
-    let currentLink: number | undefined
-    const mayRun = (): boolean | Promise<void> => {
-      const verdict = permit.check(attempt)
-      if (verdict !== 'start') return verdict === 'wait' && permit.renewal()
-      const { link, inheritedId } = contact
-      if (id > inheritedId || currentLink === link) return contact.check()
-      replay.askForNews()
-      return contact.ping().then(() => void (currentLink = link))
-    }
     const replay: Replay = new Replay({
       queue,
       encoding: encodingOf(attempt.input),
@@ -107,7 +94,7 @@ export class StepHost {
       nowMs: () => realClock.nowMs(),
       setTimer: (delayMs, action) => realClock.setTimer(delayMs, action),
       abortReason: () => attempt.signal.reason,
-      mayRun,
+      mayRun: () => permit.checkStep(attempt, replay),
       onCaughtUp: () => attempt.endReplay(),
       runStep: (name, run) => this.#ports.runStep(attempt, name, run),
       requestTurn: () => {
