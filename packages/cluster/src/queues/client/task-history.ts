@@ -1,5 +1,5 @@
 import type { TaskError } from '../../base/tasks/task-error.ts'
-import { EXPIRED } from '../model/expired.ts'
+import { EXPIRED, LOST_AT_DEADLINE } from '../model/expired.ts'
 import type { AttemptInfo, FailedStepAttempt, HistoryEntry } from '../model/history.ts'
 import type { TaskView } from '../model/messages.ts'
 import { lastErrorOf, type AttemptNote, type Note, type StepNote } from '../model/notes.ts'
@@ -16,7 +16,7 @@ export function historyOf(view: TaskView): HistoryEntry[] {
   const own = { type: 'attempt', attempt: attempts, endedAtMs, logs: [] } as const
   if (state === 'succeeded' && last?.state !== state) entries.push({ ...own, state })
   else if (
-    (state === 'dead' || (state === 'failed' && error !== EXPIRED)) &&
+    (state === 'dead' || (state === 'failed' && error !== EXPIRED && error !== LOST_AT_DEADLINE)) &&
     (last?.attempt !== attempts || last.error === undefined)
   )
     entries.push({ ...own, state: 'failed', error: JSON.parse(error!) as TaskError })

@@ -295,11 +295,9 @@ export class KindBacklog implements Backlog {
     const { tasks, ready, log, effects } = state
     const [id, resume] = [tasks.ids[row]!, ready.turns.suspend(tasks.kinds[row]!.queue)]
     log.beginGroup()
-    // A task that has started may have succeeded on its absent worker, so it must not be reported as expired.
-    const isFinal = isLapse === true && ready.phaseOf(row) === Phase.running && this.#isLate(row)
     this.#begin(row, 0)
     const error = JSON.stringify(workerLostError((tasks.details[row]?.attempts ?? 0) + 1, isLapse))
-    failTask(state, row, { error, workerId, codeVersion, cause, isLapse, isFinal })
+    failTask(state, row, { error, workerId, codeVersion, cause, isLapse })
     effects.whenDurable({ type: 'durable', resolve: () => tasks.rowOf(id) === row && ready.putBack(row) })
     // Later tasks must not overtake the lost tasks, and these need the higher fencing token.
     effects.whenDurable({ type: 'durable', resolve: resume })

@@ -6,3 +6,9 @@ export const EXPIRED: string = JSON.stringify({
   message: 'the task has expired while it waited',
   code: 'TASK_EXPIRED',
 } satisfies TaskError)
+
+/** Replaces `EXPIRED` after a lost attempt, whose outcome is unknown. */
+export const LOST_AT_DEADLINE: string = JSON.stringify({
+  name: 'WorkerLostError',
+  message: 'the task may have run on a worker that was lost, and no retry could start before its deadline',
+} satisfies TaskError)

@@ -1,5 +1,6 @@
+import type { TaskError } from '../../../base/tasks/task-error.ts'
 import type { Row } from '../../ledger/structures/columns.ts'
-import { EXPIRED } from '../../model/expired.ts'
+import { EXPIRED, LOST_AT_DEADLINE } from '../../model/expired.ts'
 import { Phase } from '../../ready/ready-tasks.ts'
 import type { AdmissionState } from '../../state/queue-state.ts'
 import { endTask } from './endings.ts'
@@ -15,8 +16,13 @@ export function onDeadline(state: AdmissionState, row: Row): void {
   if (ready.phaseOf(row) === Phase.running) return
   if (running.mayReport(row)) return ready.timers.set(row, running.knownAtMs)
   const attempt = (task.details!.attempts ?? 0) + 1
-  state.feeds.explainFailure({ queue: task.kind.queue.name, attempt, workerId: '', error: EXPIRED })
+  const error = isLoss(task.details!.error) ? LOST_AT_DEADLINE : EXPIRED
+  state.feeds.explainFailure({ queue: task.kind.queue.name, attempt, workerId: '', error })
   state.log.write(['expire', task.id])
-  endTask(state, row, ['failed', EXPIRED])
-  addFailureTask(state, task, EXPIRED)
+  endTask(state, row, ['failed', error])
+  addFailureTask(state, task, error)
+}
+
+function isLoss(lastError: string | undefined): boolean {
+  return lastError !== undefined && (JSON.parse(lastError) as TaskError | null)?.name === 'WorkerLostError'
 }

@@ -27,8 +27,6 @@ export interface Failure extends AttemptReport {
   readonly cause: FailureCause
   /** See `planRetry`. */
   readonly isLapse?: boolean | undefined
-  /** No retry follows this loss. */
-  readonly isFinal?: boolean
 }
 
 /** Gives a live task its outcome. `workerId` has reported it, and is empty if the leader ends the task. */
@@ -78,10 +76,7 @@ export function failTask(state: AdmissionState, row: Row, report: Failure): void
   const error = isFull || Buffer.byteLength(whole) > MAX_ERROR_BYTES ? shorten(whole) : whole
   noteAttempt(state, row, cause === 'thrown' || cause === 'final' ? 'failed' : 'lost', report, whole)
   const atMs = Math.floor(ports.now())
-  const planned =
-    report.isFinal === true
-      ? undefined
-      : planRetry(tasks.optionsOf(row), details ?? {}, cause, ports.random, report.isLapse)
+  const planned = planRetry(tasks.optionsOf(row), details ?? {}, cause, ports.random, report.isLapse)
   const failed = planned === undefined ? failingTaskOf(state, row) : undefined
   state.feeds.explainFailure({ queue: kind.queue, attempt, workerId, error })
   if (planned !== undefined) {

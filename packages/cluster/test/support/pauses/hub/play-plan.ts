@@ -180,7 +180,9 @@ class Performance {
     if (canExpire && error.error?.code === 'TASK_EXPIRED') {
       // The run may still succeed after the caller has heard of the expiry.
       const run = runs.find(({ end }) => end === undefined || end === 'ended')
-      if (run !== undefined && isBrief) journal.report('expiry', run, 'is reported as expired')
+      // Only a new leader can be unaware that a lost worker had the task.
+      const isKnown = isBrief || !outages.some(({ target }) => isHub(target))
+      if (run !== undefined && isKnown) journal.report('expiry', run, 'is reported as expired')
     } else if (!mayBeLost || error.error?.name !== 'WorkerLostError')
       journal.report('end', `${name} fails: ${messageOf(error)}`)
     else if (
