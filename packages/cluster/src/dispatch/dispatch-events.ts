@@ -1,4 +1,5 @@
 import type { AwaitedTask, WaitItem, Interleaving } from '../base/link/messages.ts'
+import type { PoolIntroduction, WorkerIntroduction } from '../base/link/messages.ts'
 import type { ModuleClaims } from '../base/members/module-claims.ts'
 import type { RegisteredWorker } from '../base/members/presence.ts'
 import type { Begun } from '../base/znodes/segment.ts'
@@ -9,25 +10,12 @@ import type { Deadlock } from './waits/waits.ts'
 import type { Lapse } from './ownership/worker-node.ts'
 
 /** How a worker describes itself when it links. */
-export interface LinkedWorker {
+export interface LinkedWorker
+  extends
+    Pick<WorkerIntroduction, 'incarnation' | 'slots' | 'tasks' | 'withheldTasks' | 'labels' | 'codeVersion'>,
+    Pick<WorkerIntroduction, 'runsQueues' | 'reportsStarts' | 'queues'>,
+    Partial<Pick<PoolIntroduction, 'hasHandlers' | 'helpsWith' | 'isPaused'>> {
   readonly workerId: string
-  /** A new incarnation means a new process. The tasks of the old process are lost. */
-  readonly incarnation: string
-  readonly slots: number
-  readonly tasks: readonly string[]
-  /** The tasks that the worker does not take while its health checks fail. They are not in `tasks`. */
-  readonly withheldTasks?: readonly string[] | undefined
-  readonly labels: readonly string[]
-  readonly runsQueues?: boolean | undefined
-  /** The worker sends `begun`. Without that, the leader must guess which of its tasks run. */
-  readonly reportsStarts?: true | undefined
-  readonly codeVersion?: string | undefined
-  /** The only queues that the worker serves. Absent: all queues. */
-  readonly queues?: readonly string[] | undefined
-  /** See `PoolIntroduction`. */
-  readonly hasHandlers?: boolean | undefined
-  readonly helpsWith?: readonly string[] | undefined
-  readonly isPaused?: boolean | undefined
   /** The record of the leases says that a leader has given the node up. */
   readonly hasLapsed?: boolean | undefined
   /** The worker belongs to the leader's own node. */

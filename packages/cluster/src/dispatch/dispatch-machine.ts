@@ -219,7 +219,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       case 'workerLinked':
         if (this.#adoptions.onLinked(event, this.#nowMs))
           this.#effects.push({ type: 'confirmReleases', workerId: event.workerId })
-        return this.#forgetStalls()
+        return this.#forgetStalls(event.workerId)
       case 'releasesConfirmed':
         return this.#ownership.onKnown(event.workerId)
       case 'workerLeaving':
@@ -228,7 +228,7 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       case 'workerResized': {
         const worker = workers.get(event.workerId)
         if (worker !== undefined) [worker.slots, worker.isPaused] = [event.slots, event.isPaused]
-        return this.#forgetStalls()
+        return this.#forgetStalls(event.workerId)
       }
       case 'workersDrained':
         this.#table.drained = event.workerIds
@@ -306,9 +306,9 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     }
   }
 
-  /** Clears `stalled` for the backlogs that some worker can run now. The next check updates the other backlogs. */
-  #forgetStalls(): void {
-    const workers = [...this.#table.workers.values()]
+  /** Clears `stalled` for the backlogs that this worker's node can run. The next check updates the other backlogs. */
+  #forgetStalls(workerId: string): void {
+    const workers = this.#table.neighboursOf(workerId)
     for (const entry of this.#agenda.ready)
       if (workers.some(worker => worker.canRun(entry.backlog.spec))) entry.stalled = undefined
   }
@@ -359,10 +359,14 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     if (worker !== undefined) {
       worker.stalledChecks = 0
       worker.reportedAtMs = this.#nowMs
-      if (!hasReturned) worker.progressAtMs = this.#nowMs
-      if (!hasReturned) worker.isCongested = false
-      else this.#notices.shortenBegun(worker, backlog)
-      if (hasReturned && !worker.hasTasksOf(backlogId)) this.#agenda.returnTurn(backlog.spec)
+      if (hasReturned) {
+        this.#notices.shortenBegun(worker, backlog)
+        if (!worker.hasTasksOf(backlogId)) this.#agenda.returnTurn(backlog.spec)
+      } else {
+        worker.progressAtMs = this.#nowMs
+        worker.isCongested = false
+        this.#ownership.onFinished(worker, results.length, this.#nowMs)
+      }
     }
     this.#notices.release(workerId, backlogId, unneeded, { awaitsCommit })
   }

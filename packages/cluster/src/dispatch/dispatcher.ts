@@ -1,32 +1,23 @@
-import { mapPacked, MachineRunner, type Endpoint } from '@conclave/core'
-import { LinkError } from '../base/link/link.ts'
-import {
-  nodeIdOf,
-  poolIdOf,
-  type HeldBacklogs,
-  type JobName,
-  type LeaderMessage,
-  type WorkerIntroduction,
-} from '../base/link/messages.ts'
+import { deferred, mapPacked, MachineRunner, type Endpoint } from '@conclave/core'
+import { batchesOf, LinkError } from '../base/link/link.ts'
+import { poolIdOf, type HeldBacklogs, type JobName, type WorkerIntroduction } from '../base/link/messages.ts'
 import type { RegisteredWorker } from '../base/members/presence.ts'
 import type { Begun } from '../base/znodes/segment.ts'
 import type { TermTokens } from '../base/znodes/term-tokens.ts'
 import type { Assignment, DispatchEffect, DispatchEvent, LinkedWorker } from './dispatch-events.ts'
 import { AbsenceView, type AbsenceSources } from './ownership/absence-view.ts'
-import { sendAssignment, type AssignPorts } from './links/assign-messages.ts'
 import { DispatchMachine, type DispatchPorts, type DispatchState } from './dispatch-machine.ts'
-import type { AbortedAttempt, Holdings, StopRecord } from './ownership/holdings.ts'
+import type { Holdings, StopRecord } from './ownership/holdings.ts'
 import type { Lapse } from './ownership/worker-node.ts'
-import { linkedNodeOf, linkedPoolOf, type Standing } from './links/introductions.ts'
-import { JournalMail } from './links/journal-mail.ts'
+import { assignMessageOf, describeNode, describePool, type Description } from './links/translations.ts'
 import type { Leases } from './leases/leases.ts'
-import { OpenAborts, type AbortProof } from './ownership/open-aborts.ts'
-import { OpenRecalls } from './links/open-recalls.ts'
+import { OpenAborts } from './ownership/open-aborts.ts'
 import { WorkerLinks, type WorkerLinksOptions, type WorkMessage } from './links/worker-links.ts'
-import { WorkerOutbox } from './links/worker-outbox.ts'
 
 /** How long a query waits for a worker to report its starts. A frozen worker delays only the first query. */
 const REPORT_MS = 1_000
+/** A frozen worker must not hold up a pause or a cancellation for longer than this. */
+const RECALL_TIMEOUT_MS = 2_000
 /** `askForStarts` asks at most this many workers. Beyond that, it relies on their own reports, which come within 200 ms. */
 const MAX_ASKED_WORKERS = 64
 
@@ -65,38 +56,25 @@ export interface DispatcherOptions<Write> extends WorkerLinksOptions, DispatchPo
 /** Hands the tasks of backlogs to workers and has their results recorded, as the `DispatchMachine` decides. */
 export class Dispatcher<Write> {
   readonly absences: AbsenceView
+  readonly aborts: OpenAborts
+  readonly holdings: Holdings
+  readonly links: WorkerLinks
   readonly #options: DispatcherOptions<Write>
   readonly #machine: DispatchMachine<Write>
   readonly #runner: MachineRunner<DispatchEvent<Write>, DispatchEffect<Write>>
-  readonly #links: WorkerLinks
-  readonly #recalls: OpenRecalls
-  readonly #outbox = new WorkerOutbox()
-  /** Identifies the present link of each worker. Each new link gets a new object. */
-  readonly #linkIds = new Map<string, object>()
-  readonly #news = new JournalMail((workerId, message, lines) =>
-    this.#outbox.post(workerId, () => this.#links.sendSoon(workerId, message, lines)),
-  )
-
-  readonly #aborts: OpenAborts
-  readonly #assignPorts: AssignPorts
 
   constructor(options: DispatcherOptions<Write>) {
     this.#options = options
-    this.#recalls = new OpenRecalls(options.platform.clock)
     this.#machine = new DispatchMachine(options)
-    this.#runner = new MachineRunner<DispatchEvent<Write>, DispatchEffect<Write>>(
-      this.#machine,
-      options.platform.clock,
-      {
-        run: effect => this.#perform(effect),
-        wakeEvent: () => ({ type: 'woke' }),
-      },
-    )
-
-    this.#links = new WorkerLinks(options, {
+    this.holdings = this.#machine.holdings
+    this.#runner = new MachineRunner(this.#machine, options.platform.clock, {
+      run: effect => this.#perform(effect),
+      wakeEvent: (): DispatchEvent<Write> => ({ type: 'woke' }),
+    })
+    this.links = new WorkerLinks(options, {
       onConnectFailed: workerId => this.step({ type: 'connectFailed', workerId }),
       onLinked: (workerId, introduction) => this.#onLinked(workerId, introduction),
-      onUnlinked: workerId => this.#lose('workerUnlinked', workerId),
+      onUnlinked: workerId => this.step({ type: 'workerUnlinked', workerId }),
       onAbsent: (workerId, isSuspected) => this.step({ type: 'workerAbsent', workerId, isSuspected }),
       onGone: workerId => this.#onGone(workerId),
       onMessage: (workerId, message, lines) => this.#onMessage(workerId, message, lines),
@@ -105,22 +83,12 @@ export class Dispatcher<Write> {
     this.absences = new AbsenceView({
       clock: options.platform.clock,
       logger: options.logger,
-      holdings: this.#machine.holdings,
-      links: this.#links,
+      holdings: this.holdings,
+      links: this.links,
       leases: options.leases,
       publish: options.onUnreachable,
     })
-    this.#assignPorts = {
-      tokens: options.tokens,
-      submittedAtMsOf: backlogId => options.store.submittedAtMsOf(backlogId),
-      send: (workerId, message, lines) => this.#links.send(workerId, message, lines),
-    }
-    this.#aborts = new OpenAborts({
-      holdings: this.holdings,
-      isGone: nodeId => this.#links.isGone(nodeId),
-      linkOf: nodeId => this.#linkIds.get(nodeId),
-      ask: (nodeId, holder) => this.#tellAbort(nodeId, holder),
-    })
+    this.aborts = new OpenAborts(this.holdings, this.links)
   }
 
   step(event: DispatchEvent<Write>): void {
@@ -139,18 +107,14 @@ export class Dispatcher<Write> {
     if (registered?.presence.holdsLease !== true) leases.step({ type: 'left', nodeId: workerId })
     else if (this.holdings.isFinding) leases.step({ type: 'found', nodeId: workerId })
     this.step({ type: 'workerFound', workerId, registered })
-    this.#links.add(workerId, endpoint, registered?.presence)
+    this.links.add(workerId, endpoint, registered?.presence)
   }
 
   /** Call this after `addWorker` for each worker in the registry. No task is assigned before this call. */
   foundAllWorkers(): void {
     this.#options.leases.step({ type: 'allFound' })
     this.step({ type: 'registryRead' })
-    this.#aborts.onChange()
-  }
-
-  removeWorker(workerId: string): void {
-    this.#links.remove(workerId)
+    this.aborts.registry.resolve()
   }
 
   onLapse(nodeId: string, lapse: Lapse): void {
@@ -159,9 +123,9 @@ export class Dispatcher<Write> {
       longerLeases: lapse.except.join(', ') || undefined,
       hasGrace: lapse.hasGrace || undefined,
     })
-    this.#links.cut(nodeId)
+    this.links.cut(nodeId)
     this.step({ type: 'workerLapsed', workerId: nodeId, lapse })
-    this.#aborts.onChange()
+    this.aborts.onChange(nodeId)
     this.absences.onChange()
   }
 
@@ -173,49 +137,34 @@ export class Dispatcher<Write> {
   /** Stops assigning, and records the tasks of each worker. */
   async recordWorkers(): Promise<StopRecord> {
     this.step({ type: 'stopping' })
-    await this.#recalls.confirmed(REPORT_MS)
-    const record = this.holdings.stopRecord(!this.#aborts.isEmpty, workerId => this.#recalls.isOpen(workerId))
+    await this.recalled(REPORT_MS)
+    const owesAnswer = (workerId: string): boolean => this.links.channelTo(workerId)?.answer !== undefined
+    const record = this.holdings.stopRecord(!this.aborts.isEmpty, owesAnswer)
     await Promise.all(
       record.lists.map(({ backlogId, begun }) => this.#options.store.keepBegun(backlogId, begun)),
     )
     return record
   }
 
-  /** Sends entries of its journal to a running attempt. */
-  tellAttempt(
-    workerId: string,
-    { backlogId, index }: { backlogId: string; index: number },
-    entries: string,
-  ): void {
-    this.#news.add({ workerId, backlogId, index, entries })
-  }
-
-  /** Resolves when the workers have confirmed the strict recalls so far. */
-  recalled(): Promise<void> {
-    return this.#recalls.confirmed()
+  /** Resolves when each worker has answered its strict recalls so far, or has been silent for this long. */
+  async recalled(timeoutMs: number = RECALL_TIMEOUT_MS): Promise<void> {
+    const answers = this.holdings.workers.flatMap(({ workerId }) => {
+      const channel = this.links.channelTo(workerId)
+      return channel?.answer !== undefined && channel.silentMs < timeoutMs ? channel.answer : []
+    })
+    const timeout = deferred<void>()
+    const timer = this.#options.platform.clock.setTimer(timeoutMs, () => timeout.resolve())
+    await Promise.race([Promise.all(answers), timeout.promise])
+    timer.cancel()
   }
 
   /** Resolves when the workers have said which queued tasks they have begun. */
   askForStarts(): Promise<void> {
-    const { unreported } = this.#machine.holdings
+    const { unreported } = this.holdings
     if (unreported.length > MAX_ASKED_WORKERS) return Promise.resolve()
-    for (const workerId of unreported)
-      if (this.#recalls.silentMs(workerId) < REPORT_MS)
-        this.#perform({ type: 'recall', workerId, backlogIds: [], isStrict: true })
-    return this.#recalls.confirmed(REPORT_MS)
-  }
-
-  isLinked(workerId: string): boolean {
-    return this.#links.isLinked(workerId)
-  }
-
-  get holdings(): Holdings {
-    return this.#machine.holdings
-  }
-
-  /** See `OpenAborts`. */
-  stopped(attempt: AbortedAttempt): Promise<AbortProof> {
-    return this.#aborts.stopped(attempt)
+    for (const channel of unreported.flatMap(workerId => this.links.channelTo(workerId) ?? []))
+      if (channel.silentMs < REPORT_MS) channel.recallStrictly()
+    return this.recalled(REPORT_MS)
   }
 
   /** See `DispatchMachine.foresee`. */
@@ -229,78 +178,49 @@ export class Dispatcher<Write> {
 
   close(): void {
     this.#runner.close()
-    this.#recalls.close()
-    this.#links.close()
+    this.links.close()
     this.absences.close()
     this.#options.leases.close()
   }
 
-  #lose(type: 'workerUnlinked' | 'workerGone', workerId: string): void {
-    for (const id of this.#linkIds.keys())
-      if (id === workerId || nodeIdOf(id) === workerId) this.#linkIds.delete(id)
-    this.#outbox.drop(workerId)
-    this.#recalls.drop(workerId)
-    this.step({ type, workerId })
-  }
-
   #onGone(nodeId: string): void {
-    this.#lose('workerGone', nodeId)
+    this.step({ type: 'workerGone', workerId: nodeId })
     this.#options.leases.step({ type: 'left', nodeId })
-    this.#aborts.onChange()
-  }
-
-  /**
-   * Tells the node of an abort, and sends a recall behind it. A node handles its messages in order, so its
-   * answer to the recall proves the abort.
-   */
-  #tellAbort(nodeId: string, holder: AbortedAttempt['holder']): Promise<unknown> {
-    const workerIds = [...this.#linkIds.keys()].filter(
-      id => id === holder?.workerId || (holder === undefined && nodeIdOf(id) === nodeId),
-    )
-    return Promise.all(
-      workerIds.map(workerId => {
-        if (holder !== undefined)
-          this.#perform({ type: 'release', workerId, backlogId: holder.backlogId, indexes: [holder.index] })
-        this.#perform({ type: 'recall', workerId, backlogIds: [], isStrict: true })
-        return this.#recalls.answerOf(workerId)
-      }),
-    )
-  }
-
-  #standingOf(nodeId: string): Standing {
-    const { leaderId, workWhileLeading, leases } = this.#options
-    const isSelf = nodeId === leaderId
-    return {
-      isSelf,
-      isReserve: isSelf && workWhileLeading !== true,
-      hasLapsed: leases.holders.wasGivenUp(nodeId),
-    }
+    this.aborts.onChange(nodeId)
   }
 
   #onLinked(nodeId: string, introduction: WorkerIntroduction): void {
-    const present = (workerId: string, backlogs: HeldBacklogs): HeldBacklogs =>
-      backlogs.filter(backlog => {
-        if (!this.#isNamesake(backlog)) return true
-        this.#send(workerId, { type: 'drop', jobId: backlog.jobId })
-        return false
-      })
-    const held = present(nodeId, introduction.held)
-    const pools = introduction.pools?.map(pool => ({
-      ...pool,
-      held: present(poolIdOf(nodeId, pool.name), pool.held),
-    }))
-    const node = linkedNodeOf(nodeId, { ...introduction, held, pools }, this.#standingOf(nodeId))
+    const node = this.#admit(nodeId, describeNode(nodeId, introduction), introduction.held)
+    const pools = introduction.pools?.map(pool => this.#admit(nodeId, describePool(nodeId, pool), pool.held))
     this.#options.leases.step({ type: introduction.holdsLease === true ? 'linked' : 'left', nodeId })
-    this.#link(node, node.pools!)
-    this.#aborts.onChange()
+    this.#link({ ...node, pools: pools ?? [] })
+    this.aborts.onChange(nodeId)
   }
 
-  #link(worker: LinkedWorker, pools: readonly LinkedWorker[]): void {
+  /** Opens the channel to a node or to one of its pools. */
+  #admit(nodeId: string, worker: Description, backlogs: HeldBacklogs): LinkedWorker {
+    const { leaderId, workWhileLeading, leases } = this.#options
+    const channel = this.links.openChannel(worker.workerId)
+    const held = backlogs.flatMap(backlog => {
+      if (!this.#isNamesake(backlog)) return { backlogId: backlog.jobId, items: backlog.items }
+      channel.send({ type: 'drop', jobId: backlog.jobId })
+      return []
+    })
+    if (worker.workerId !== nodeId) channel.send({ type: 'accepted' })
+    const isSelf = nodeId === leaderId
+    const isReserve = isSelf && workWhileLeading !== true
+    return { ...worker, held, isSelf, isReserve, hasLapsed: leases.holders.wasGivenUp(nodeId) }
+  }
+
+  #link(worker: LinkedWorker): void {
     const { workerId, slots, codeVersion } = worker
     this.#options.logger.log('info', 'linked to a worker', { workerId, slots, codeVersion })
-    for (const each of [worker, ...pools]) this.#linkIds.set(each.workerId, {})
-    for (const pool of pools) this.#send(pool.workerId, { type: 'accepted' })
     this.step({ type: 'workerLinked', ...worker })
+  }
+
+  #closePool(workerId: string): void {
+    this.links.closeChannel(workerId)
+    this.step({ type: 'workerGone', workerId })
   }
 
   /** Whether the worker refers to an earlier job that had the same id as a current job. */
@@ -313,24 +233,29 @@ export class Dispatcher<Write> {
 
   #onMessage(nodeId: string, message: WorkMessage, lines: readonly string[]): void {
     if (message.type === 'poolOpened') {
-      const pool = linkedPoolOf(nodeId, message.introduction, this.#standingOf(nodeId))
-      this.#lose('workerGone', pool.workerId)
-      return this.#link(pool, [pool])
+      const pool = describePool(nodeId, message.introduction)
+      this.#closePool(pool.workerId)
+      return this.#link(this.#admit(nodeId, pool, message.introduction.held))
     }
     const workerId = poolIdOf(nodeId, message.pool)
-    if (message.type === 'poolClosed') return this.#lose('workerGone', workerId)
+    const channel = this.links.channelTo(workerId)
+    if (message.type === 'poolClosed') return this.#closePool(workerId)
     if (message.type === 'poolResized')
       return this.step({ type: 'workerResized', workerId, slots: message.slots, isPaused: message.isPaused })
     if (message.type === 'leaving') return this.step({ type: 'workerLeaving', workerId })
     if (message.type === 'recalled')
-      return this.#recalls.confirm(workerId) ? this.step({ type: 'recalled', workerId }) : undefined
+      return channel?.onRecalled() ? this.step({ type: 'recalled', workerId }) : undefined
     if (message.type === 'begun') return message.items.forEach(item => this.#machine.begin(workerId, item))
-    if (message.type === 'stepPing') return this.#answerPing(workerId)
+    if (message.type === 'stepPing')
+      return void this.#options.queuesCommitted().then(() => {
+        channel?.flushJournals()
+        channel?.send({ type: 'stepPong' })
+      })
     if (message.type === 'waits') return this.step({ type: 'waits', workerId, waits: message.waits })
     if (message.items.length !== lines.length) throw new LinkError(`${message.type} without their values`)
     if (message.type === 'steps' || message.type === 'progress') {
       for (const [i, index] of message.items.entries()) {
-        if (!this.#machine.holdings.holds(workerId, message.jobId, index)) continue
+        if (!this.holdings.holds(workerId, message.jobId, index)) continue
         this.#machine.begin(workerId, [message.jobId, index, 0])
         if (message.type === 'progress') this.#options.onProgress(index, lines[i]!)
         else this.#options.onSteps(workerId, index, lines[i]!)
@@ -349,65 +274,46 @@ export class Dispatcher<Write> {
     this.step({ type: 'results', workerId, backlogId: message.jobId, results, hasMore: message.hasMore })
   }
 
-  /** Answers a ping only on the link that brought it. A worker repeats its pings on each new link. */
-  #answerPing(workerId: string): void {
-    const link = this.#linkIds.get(workerId)
-    void this.#options.queuesCommitted().then(() => {
-      this.#news.flush()
-      if (this.#linkIds.get(workerId) === link) this.#send(workerId, { type: 'stepPong' })
-    })
-  }
-
   #perform(effect: DispatchEffect<Write>): void {
-    const { store, logger } = this.#options
+    const { store, logger, queuesCommitted } = this.#options
+    const channel = 'workerId' in effect ? this.links.channelTo(effect.workerId) : undefined
     switch (effect.type) {
       case 'assign':
         return this.#assign(effect)
-      case 'keepBegun':
+      case 'keepBegun': {
+        const kept = store.keepBegun(effect.backlogId, effect.begun).catch(() => {})
         // Delay the worker's next messages until the record is durable. A leaving worker waits for its next
         // release, so it cannot leave while the record still lists returned tasks.
-        return this.#outbox.postWhen(
-          effect.begun.workerId,
-          store.keepBegun(effect.backlogId, effect.begun),
-          () => {},
-        )
+        return this.links.channelTo(effect.begun.workerId)?.waitFor(kept)
+      }
       case 'release': {
-        const { workerId, backlogId: jobId, indexes, isLost } = effect
-        if (effect.awaitsCommit) this.#awaitCommit(workerId)
-        return this.#outbox.post(workerId, () =>
-          this.#links.sendLazily(workerId, { type: 'release', jobId, indexes, isLost }),
-        )
+        const { backlogId: jobId, indexes, isLost } = effect
+        if (effect.awaitsCommit) channel?.waitFor(queuesCommitted())
+        return channel?.send({ type: 'release', jobId, indexes, isLost })
       }
       case 'drop':
         // Wait for the commit first. The backlog may be unknown only because its last task has just ended,
         // and that end is not durable yet.
-        if (effect.isLost) this.#awaitCommit(effect.workerId)
-        return this.#send(effect.workerId, { type: 'drop', jobId: effect.backlogId, isLost: effect.isLost })
+        if (effect.isLost) channel?.waitFor(queuesCommitted())
+        return channel?.send({ type: 'drop', jobId: effect.backlogId, isLost: effect.isLost })
       case 'recall':
-        if (effect.isStrict) this.#recalls.add(effect.workerId, effect.backlogIds.length > 0)
-        return this.#send(effect.workerId, {
-          type: 'recall',
-          jobIds: effect.backlogIds,
-          isStrict: effect.isStrict,
-        })
+        if (effect.isStrict) return channel?.recallStrictly(effect.backlogIds)
+        return channel?.send({ type: 'recall', jobIds: effect.backlogIds })
       case 'deadlock': {
         const { workerId, backlogId: jobId, index, reason } = effect
         logger.log('error', 'a task is in a deadlock', { workerId, jobId, index, reason })
-        return this.#send(workerId, { type: 'deadlock', jobId, index, reason })
+        return channel?.send({ type: 'deadlock', jobId, index, reason })
       }
-      case 'confirmReleases': {
-        const { workerId } = effect
-        const link = this.#linkIds.get(workerId)
-        return void this.#tellAbort(workerId, undefined).then(() => {
-          if (this.#linkIds.get(workerId) === link) this.step({ type: 'releasesConfirmed', workerId })
+      case 'confirmReleases':
+        return void this.aborts.confirm(effect.workerId).then(() => {
+          if (channel?.isOpen) this.step({ type: 'releasesConfirmed', workerId: effect.workerId })
         })
-      }
       case 'limit':
-        return this.#send(effect.workerId, { type: 'limit', jobId: effect.backlogId })
+        return channel?.send({ type: 'limit', jobId: effect.backlogId })
       case 'hurry':
-        return this.#send(effect.workerId, { type: 'hurry', only: effect.only })
+        return channel?.send({ type: 'hurry', only: effect.only })
       case 'dismiss':
-        return this.#send(effect.workerId, { type: effect.type })
+        return channel?.send({ type: effect.type })
       case 'askForName':
         return this.#options.askForName?.(effect.backlogId)
       case 'stalled':
@@ -423,32 +329,26 @@ export class Dispatcher<Write> {
     }
   }
 
-  /** The next messages to this worker wait until the ends of queued tasks so far are durable. */
-  #awaitCommit(workerId: string): void {
-    this.#outbox.postWhen(workerId, this.#options.queuesCommitted(), () => {})
-  }
-
-  #send(workerId: string, message: LeaderMessage): void {
-    this.#outbox.post(workerId, () => this.#links.send(workerId, message))
-  }
-
   /** Sends tasks with their inputs. With `begun`, the worker gets them only when that is durable. */
   #assign(assignment: Assignment): void {
-    const { store } = this.#options
+    const { store, tokens } = this.#options
     const { workerId, spec, items, begun } = assignment
-    this.#news.flush()
-    const assignedAt = assignment.hasDeadlines && this.#links.momentOn(workerId)
-    const inputs = store.inputsOf(
-      spec.id,
-      mapPacked(items, ([index]) => index),
-    )
-    const send = (lines: readonly string[]): void =>
-      sendAssignment(this.#assignPorts, assignment, lines, assignedAt)
-    if (begun === undefined)
-      return inputs instanceof Promise
-        ? this.#outbox.postWhen(workerId, inputs, send)
-        : this.#outbox.post(workerId, () => send(inputs))
-    const ready = Promise.all([inputs, begun && store.keepBegun(spec.id, begun)])
-    this.#outbox.postWhen(workerId, ready, ([lines]) => send(lines))
+    const channel = this.links.channelTo(workerId)
+    if (channel === undefined) return
+    channel.flushJournals()
+    const assignedAt = assignment.hasDeadlines && this.links.momentOn(workerId)
+    const indexes = mapPacked(items, ([index]) => index)
+    const inputs = store.inputsOf(spec.id, indexes)
+    const recorded = begun && Promise.all([inputs, store.keepBegun(spec.id, begun)]).then(([lines]) => lines)
+    channel.waitFor(recorded ?? inputs, all => {
+      const token = tokens.after(assignment.fencingToken ?? 0n)
+      const fencingToken = token > tokens.first ? String(token) : undefined
+      const stamps = { fencingToken, assignedAt, submittedAtMs: store.submittedAtMsOf(spec.id) }
+      let sent = 0
+      for (const lines of batchesOf(all, input => input.length)) {
+        channel.write(assignMessageOf(assignment, [sent, sent + lines.length], stamps), lines)
+        sent += lines.length
+      }
+    })
   }
 }

@@ -1,7 +1,7 @@
 import type { ModuleClaim, ModuleClaims } from '../base/members/module-claims.ts'
 import { ambiguityOf, functionNameOf, isTaskNamed } from '../base/tasks/task.ts'
 import type { BacklogSpec } from './backlog.ts'
-import type { DispatchEvent, LinkedWorker } from './dispatch-events.ts'
+import type { DispatchEvent } from './dispatch-events.ts'
 import type { Demand, WorkerLoad } from './worker-load.ts'
 
 /**
@@ -16,6 +16,8 @@ export const CLAIM_MS = 600_000
 export const SHORT_CLAIM_MS = 60_000
 /** Keeps the stored claims far below the size limit of a znode. */
 const MAX_STORED_CLAIMS = 1_000
+/** A review of the names visits all workers. Each worker beyond this many adds a millisecond between two reviews. */
+const MAX_EAGER_WORKERS = 64
 
 type ModuleFunction = Pick<ModuleClaim, 'task' | 'labels'>
 
@@ -37,6 +39,8 @@ export class ModulePrecedence {
   readonly #jobs = new Map<string, BacklogSpec>()
   /** The `order` of each job that stays with modules. Only jobs have an `order`. */
   readonly #claimedJobs = new Set<bigint | undefined>()
+  #isReviewOwed = false
+  #nextReviewAtMs = -Infinity
 
   constructor(workers: ReadonlyMap<string, WorkerLoad>) {
     this.#workers = workers
@@ -58,9 +62,9 @@ export class ModulePrecedence {
     }
   }
 
-  /** When the next claim ends. */
+  /** When the next claim ends, or the next review is due. */
   get wakeAtMs(): number {
-    let atMs = Infinity
+    let atMs = this.#isReviewOwed ? this.#nextReviewAtMs : Infinity
     for (const claim of this.#names.values()) atMs = Math.min(atMs, endOf(claim))
     return atMs
   }
@@ -96,27 +100,29 @@ export class ModulePrecedence {
         const { spec } = event.backlog
         if (spec.order === undefined) return false
         this.#jobs.set(spec.id, spec)
-        return this.#claimJobs([spec])
+        return this.#claimJobs([spec], this.#present())
       }
-      case 'workerLinked':
-        // Skip the review while no name has a claim, and this node has no task module. Otherwise each of many
-        // handlers would cost a review.
-        if (this.#names.size === 0 && functionsOf([event, ...(event.pools ?? [])]).size === 0) return false
-        return [this.#claimJobs(this.#jobs.values()), this.#reviewNames(nowMs)].includes(true)
+      case 'workerLinked': {
+        const linked = [event, ...(event.pools ?? [])].map(({ workerId }) => this.#workers.get(workerId)!)
+        this.#isReviewOwed ||= this.#names.size > 0 || functionsOf(linked).size > 0
+        const hasNewJobs = this.#claimJobs(this.#jobs.values(), linked)
+        return (nowMs >= this.wakeAtMs && this.#reviewNames(nowMs)) || hasNewJobs
+      }
       case 'workerLeaving':
       case 'workerAbsent':
       case 'workerLapsed':
       case 'workerGone':
-        return this.#names.size > 0 && this.#reviewNames(nowMs)
+        this.#isReviewOwed ||= this.#names.size > 0
+        break
       default:
-        return nowMs >= this.wakeAtMs && this.#reviewNames(nowMs)
     }
+    return nowMs >= this.wakeAtMs && this.#reviewNames(nowMs)
   }
 
   /** Returns whether any claim is new. */
-  #claimJobs(jobs: Iterable<BacklogSpec>): boolean {
+  #claimJobs(jobs: Iterable<BacklogSpec>, workers: readonly WorkerLoad[]): boolean {
     const { size } = this.#claimedJobs
-    const modules = this.#present().filter(({ hasHandlers }) => !hasHandlers)
+    const modules = workers.filter(({ hasHandlers }) => !hasHandlers)
     for (const job of jobs)
       if (modules.some(worker => worker.hasFirstClaim(job))) this.#claimedJobs.add(job.order)
     return this.#claimedJobs.size > size
@@ -124,6 +130,8 @@ export class ModulePrecedence {
 
   /** Returns whether the claims on names have changed. */
   #reviewNames(nowMs: number): boolean {
+    this.#isReviewOwed = false
+    this.#nextReviewAtMs = nowMs + this.#workers.size - MAX_EAGER_WORKERS
     const before = this.#names
     const present = this.#present()
     const handlers = present.filter(({ hasHandlers }) => hasHandlers)
@@ -154,7 +162,7 @@ export class ModulePrecedence {
     if (this.#claimedJobs.has(order)) return true
     return [...this.#names.values()].some(
       claim =>
-        claim.leftAtMs !== undefined &&
+        (claim.leftAtMs !== undefined || this.#isReviewOwed) &&
         isTaskNamed(claim.task, task) &&
         needs.every(label => claim.labels.includes(label)),
     )
@@ -178,11 +186,9 @@ function keyOf({ task, labels }: ModuleFunction): string {
 }
 
 /** Returns the functions of all task modules, by `keyOf`. */
-function functionsOf(
-  workers: readonly Pick<LinkedWorker, 'hasHandlers' | 'tasks' | 'withheldTasks' | 'labels'>[],
-): Map<string, ModuleFunction> {
+function functionsOf(workers: readonly WorkerLoad[]): Map<string, ModuleFunction> {
   const functions = new Map<string, ModuleFunction>()
-  for (const { hasHandlers, tasks, withheldTasks = [], labels } of workers)
+  for (const { hasHandlers, tasks, withheldTasks, labels } of workers)
     for (const task of hasHandlers ? [] : [...tasks, ...withheldTasks])
       functions.set(keyOf({ task, labels }), { task, labels })
   return functions

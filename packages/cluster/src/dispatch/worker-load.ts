@@ -51,6 +51,11 @@ export interface InFlight {
   priority: number
 }
 
+interface SharedIndexes {
+  readonly holders: TaskHolders<WorkerLoad>
+  readonly precedence: { applies(demand: Demand): boolean }
+}
+
 /** What the leader knows about a worker: the tasks that it can run, and the tasks that it has. */
 export class WorkerLoad {
   readonly workerId: string
@@ -96,14 +101,13 @@ export class WorkerLoad {
   readonly runsQueues: boolean
   readonly #queues: readonly string[] | undefined
   readonly #helpsWith: readonly string[] | undefined
-  readonly #isForModules: (demand: Demand) => boolean
+  readonly #table: SharedIndexes | undefined
   #tasks: readonly string[]
   /** The full names that each accepted name of a task means. */
   readonly #names = new Map<string, string[]>()
   /** The attempt of each task in flight, by backlog and index. */
   readonly #inFlight = new Map<string, InFlight>()
   #inFlightCount = 0
-  #holders: TaskHolders<WorkerLoad> | undefined
   #nextRank = 0
   /** The tasks in flight that wait for other tasks, by index and backlog. The newest wait comes last. */
   readonly #waits = new Map<string, Wait>()
@@ -111,9 +115,9 @@ export class WorkerLoad {
   constructor(
     worker: Omit<LinkedWorker, 'held'>,
     node: WorkerNode = new WorkerNode(nodeIdOf(worker.workerId), 'linked'),
-    isForModules: (demand: Demand) => boolean = () => false,
+    table?: SharedIndexes,
   ) {
-    this.#isForModules = isForModules
+    this.#table = table
     this.#helpsWith = worker.helpsWith
     this.nodeId = nodeIdOf(worker.workerId)
     this.node = node
@@ -135,11 +139,6 @@ export class WorkerLoad {
       for (const name of new Set([full, functionNameOf(full)]))
         this.#names.set(name, [...(this.#names.get(name) ?? []), full])
     }
-  }
-
-  /** A worker whose tasks an earlier leader has recorded. Until it links, only its id is known. */
-  static recorded({ workerId, incarnation, slots = 1 }: Begun, node?: WorkerNode): WorkerLoad {
-    return new WorkerLoad({ workerId, incarnation, slots, tasks: [], labels: [], isSelf: false }, node)
   }
 
   /** Whether the leader can send it messages. */
@@ -290,7 +289,7 @@ export class WorkerLoad {
   knows(demand: Demand): boolean {
     if (!this.hasHandlers) return this.#names.has(demand.task)
     if (this.#handlerIn(this.#tasks, demand) === undefined) return false
-    return !this.helps(demand.queue) || !this.#isForModules(demand)
+    return !this.helps(demand.queue) || this.#table?.precedence.applies(demand) !== true
   }
 
   /** Whether the worker has the task, but fails its health checks. */
@@ -364,7 +363,7 @@ export class WorkerLoad {
     const { size } = tasks.attempts
     tasks.attempts.set(index, attempt, hasSlot ? IN_SLOT : this.#nextRank++)
     if (tasks.attempts.size === size) return
-    this.#holders?.add(spec.id, index, this)
+    this.#table?.holders.add(spec.id, index, this)
     this.#inFlightCount++
     this.node.inFlightCount++
   }
@@ -373,7 +372,7 @@ export class WorkerLoad {
   remove(backlogId: string, index: number): boolean {
     const attempts = this.#inFlight.get(backlogId)?.attempts
     if (attempts?.delete(index) !== true) return false
-    this.#holders?.delete(backlogId, index, this)
+    this.#table?.holders.delete(backlogId, index, this)
     if (attempts.size === 0) this.#inFlight.delete(backlogId)
     if (this.#waits.size > 0) this.setWait(backlogId, index, [], 0)
     if (this.suspects.size > 0) this.suspects.delete(`${index} ${backlogId}`)
@@ -391,18 +390,6 @@ export class WorkerLoad {
     const all = [...this.#inFlight].map(([id, { attempts }]): [string, Item[]] => [id, attempts.items()])
     for (const [backlogId] of all) this.removeBacklog(backlogId)
     return all
-  }
-
-  /**
-   * Keeps this worker's tasks in the index `holders` from now on. `undefined` removes them from the index.
-   */
-  listIn(holders: TaskHolders<WorkerLoad> | undefined): void {
-    for (const [backlogId, { attempts }] of this.#inFlight)
-      for (const [index] of attempts.items()) {
-        this.#holders?.delete(backlogId, index, this)
-        holders?.add(backlogId, index, this)
-      }
-    this.#holders = holders
   }
 
   validate(): void {

@@ -56,7 +56,7 @@ export class WorkerNotices {
       if (workers.get(workerId)?.has(backlogId, index) === false) tell(workerId, index)
     const cancelling = new Set<string>()
     for (const { index, workerId } of results) {
-      for (const worker of this.#table.holdersOf(backlogId, index)) {
+      for (const worker of this.#table.holders.of(backlogId, index)) {
         worker.remove(backlogId, index)
         if (worker.workerId === workerId) continue
         if (workerId === '') tell(worker.workerId, index)

@@ -12,9 +12,8 @@ export const FIRST_LINKS_MS = 1_000
 /** The workers of a leader, and which of them may get tasks. */
 export class WorkerTable {
   readonly #workers = new Map<string, WorkerLoad>()
-  readonly #byNode = new Map<string, readonly WorkerLoad[]>()
-  readonly #holders = new TaskHolders<WorkerLoad>()
   readonly workers: ReadonlyMap<string, WorkerLoad> = this.#workers
+  readonly holders = new TaskHolders<WorkerLoad>()
   readonly nodes = new Map<string, WorkerNode>()
   readonly precedence: ModulePrecedence = new ModulePrecedence(this.workers)
   readonly health = new WorkerHealth()
@@ -78,7 +77,7 @@ export class WorkerTable {
 
   /** Returns the workers of the node that this worker belongs to. */
   neighboursOf(workerId: string): readonly WorkerLoad[] {
-    return this.#byNode.get(nodeIdOf(workerId)) ?? []
+    return [...(this.nodes.get(nodeIdOf(workerId))?.workerIds ?? [])].map(id => this.#workers.get(id)!)
   }
 
   /** Returns the node of this worker. An unknown node starts as `recorded`. */
@@ -88,44 +87,20 @@ export class WorkerTable {
     return this.nodes.get(id)!
   }
 
-  /** Replaces the worker with the same id. */
+  /** Replaces the worker with the same id, which must have no tasks left. */
   add(worker: WorkerLoad): void {
-    const replaced = this.#workers.get(worker.workerId)
-    const neighbours = this.neighboursOf(worker.workerId)
-    replaced?.listIn(undefined)
     this.#workers.set(worker.workerId, worker)
-    this.#byNode.set(
-      worker.nodeId,
-      replaced === undefined
-        ? [...neighbours, worker]
-        : neighbours.map(each => (each === replaced ? worker : each)),
-    )
-    worker.listIn(this.#holders)
+    worker.node.workerIds.add(worker.workerId)
   }
 
-  /** Removes and returns a worker. */
-  remove(workerId: string): WorkerLoad | undefined {
-    const worker = this.workers.get(workerId)
-    this.#awaited.delete(workerId)
-    this.#workers.delete(workerId)
-    const others = this.neighboursOf(workerId).filter(each => each !== worker)
-    if (others.length > 0) this.#byNode.set(nodeIdOf(workerId), others)
-    else this.#byNode.delete(nodeIdOf(workerId))
-    worker?.listIn(undefined)
-    this.health.forgetWorker(workerId)
-    return worker
-  }
-
-  holdersOf(backlogId: string, index: number): readonly WorkerLoad[] {
-    return this.#holders.of(backlogId, index)
+  remove(worker: WorkerLoad): void {
+    worker.takeAll()
+    for (const index of [this.#awaited, this.#workers, worker.node.workerIds]) index.delete(worker.workerId)
+    this.health.forgetWorker(worker.workerId)
   }
 
   isInFlight(backlogId: string, index: number): boolean {
-    return this.holdersOf(backlogId, index).length > 0
-  }
-
-  isWithLinkedWorker(backlogId: string, index: number): boolean {
-    return this.holdersOf(backlogId, index).some(({ linked }) => linked)
+    return this.holders.of(backlogId, index).length > 0
   }
 
   /** Returns the workers that may get tasks. A sick worker gets a single task after its cooldown. */
@@ -152,6 +127,6 @@ export class WorkerTable {
       assert(worker.node === this.nodes.get(worker.nodeId), 'the workers of a node share its state')
       count += worker.inFlightCount
     }
-    assert(count === this.#holders.size, 'the index of holders lists each task in flight')
+    assert(count === this.holders.size, 'the index of holders lists each task in flight')
   }
 }

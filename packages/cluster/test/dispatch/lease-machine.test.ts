@@ -19,8 +19,8 @@ function leader({ nowMs = 0, ...options } = {}) {
     machine,
     memory,
     step,
-    ask: (nodeId, hasGrace = false) =>
-      step({ type: 'asked', nodeId, request: { type: 'renew', sentAt: [nowMs, nowMs], hasGrace } }),
+    ask: (nodeId, hasGrace = false, more = {}) =>
+      step({ type: 'asked', nodeId, request: { type: 'renew', sentAt: [nowMs, nowMs], hasGrace, ...more } }),
     /** Returns the effects up to this time, without those for people. */
     passTo(untilMs: number) {
       const effects: unknown[] = []
@@ -111,4 +111,29 @@ test('lease machine - a request that crosses the grace does not end it', () => {
   ask('a', false)
   expect(step({ type: 'written' })).toEqual([{ type: 'grace', nodeIds: ['a'] }])
   expect(machine.hasGrace('a')).toBe(true)
+})
+
+test('lease machine - a worker that misses answers is silent, but not while the leader owes them', () => {
+  const { machine, ask, step, passTo } = leader()
+  const isSilentAt = (atMs: number, more: object = { isUnanswered: true }) => {
+    passTo(atMs)
+    ask('a', false, more)
+    return machine.isSilent('a')
+  }
+  expect([0, 2_000, 4_000].map(atMs => isSilentAt(atMs))).toEqual([false, false, false])
+  step({ type: 'written' })
+  expect([6_000, 6_999, 7_000, 8_000].map(atMs => isSilentAt(atMs))).toEqual([false, false, true, true])
+  expect(isSilentAt(8_001, {})).toBe(false)
+})
+
+test.for([
+  [64, ['write']],
+  [65, []],
+] as const)('lease machine - beside %i workers, a new link causes at once: %j', ([count, types]) => {
+  const { ask, step } = leader()
+  for (let i = 0; i < count; i++) step({ type: 'found', nodeId: `w${i}` })
+  ask('w0')
+  step({ type: 'written' })
+  step({ type: 'linked', nodeId: 'w1' })
+  expect(typesOf(ask('w1'))).toEqual(types)
 })

@@ -10,17 +10,13 @@ import {
 import type { DeathWatch } from '../../base/death/death-watch.ts'
 import type { MemberProcess } from '../../base/members/member-process.ts'
 import { LeaderLink } from '../../base/link/leader-link.ts'
-import {
-  nodeIdOf,
-  type LeaderMessage,
-  type WorkerIntroduction,
-  type WorkerMessage,
-} from '../../base/link/messages.ts'
+import { nodeIdOf, type WorkerIntroduction, type WorkerMessage } from '../../base/link/messages.ts'
 import type { Moment } from '../../base/link/moment.ts'
 import type { OfferedLinks } from '../../base/link/offered-links.ts'
 import { CUT_OFF_TIMEOUTS, type Presence } from '../../base/members/presence.ts'
 import type { UnreachableWorker } from '../../base/members/unreachable-workers.ts'
 import type { Leases } from '../leases/leases.ts'
+import { WorkerChannel } from './worker-channel.ts'
 
 /** A worker that is registered but has no link for this long counts as unreachable. */
 export const LINK_GRACE_MS = 1_000
@@ -66,28 +62,28 @@ interface WorkerPeer {
   readonly sessionTimeoutMs: number
   /** When its last link has ended, or when the leader has found it. */
   unlinkedAtMs: number
-  /** After this time without a link, the worker counts as gone. See `WorkerPermit`. */
-  readonly patienceMs: number
+  /** By worker id. Empty without a link. */
+  readonly channels: Map<string, WorkerChannel>
   /** The process at the other end of the last link, or else the process in the registry. */
   process: MemberProcess | undefined
   /** The last reading of the worker's clocks, and when it arrived. */
   reading?: { readonly sentAt: Moment; readonly heardAtMs: number } | undefined
-  link: LeaderLink | undefined
-  isOpen: boolean
-  hasLinked: boolean
+  link?: LeaderLink
+  /** `down` lasts for `LINK_GRACE_MS`. */
+  state: 'open' | 'down' | 'unreachable'
+  hasLinked?: true
   /** Whether the worker has been reported as gone since its last link. */
   isGone: boolean
   /** Resolves when the `DeathWatch` has examined the current outage. */
-  examined: Promise<void> | undefined
-  reconnect: Timer | undefined
+  examined?: Promise<void> | undefined
+  reconnect?: Timer
   /**
    * Runs while the worker has no link. It fires when the worker counts as unreachable, and again when it
    * counts as gone.
    */
-  grace: Timer | undefined
-  isUnreachable: boolean
+  grace?: Timer
   /** Why the last attempt to connect failed. */
-  failure: string | undefined
+  failure?: string | undefined
 }
 
 /**
@@ -108,28 +104,17 @@ export class WorkerLinks {
   /** Adds a worker from the registry. The address of a known worker may have changed. */
   add(workerId: string, endpoint: Endpoint, presence?: Presence): void {
     const known = this.#peers.get(workerId)
-    if (known !== undefined) {
-      if (formatEndpoint(known.endpoint) === formatEndpoint(endpoint)) return
-      this.remove(workerId)
-    }
-    const backoff = new Backoff(this.#options.platform.random, RECONNECT_BACKOFF)
-    const sessionTimeoutMs = presence?.sessionTimeoutMs ?? DEFAULT_SESSION_TIMEOUT_MS
+    if (known !== undefined && formatEndpoint(known.endpoint) === formatEndpoint(endpoint)) return
+    this.remove(workerId)
     const peer: WorkerPeer = {
       endpoint,
-      backoff,
-      sessionTimeoutMs,
+      backoff: new Backoff(this.#options.platform.random, RECONNECT_BACKOFF),
+      sessionTimeoutMs: presence?.sessionTimeoutMs ?? DEFAULT_SESSION_TIMEOUT_MS,
       unlinkedAtMs: 0,
-      patienceMs: (CUT_OFF_TIMEOUTS + 1) * sessionTimeoutMs + NOTICE_MS,
+      channels: new Map(),
       process: presence && { nodeId: workerId, endpoint, ...presence },
-      link: undefined,
-      isOpen: false,
-      hasLinked: false,
+      state: 'down',
       isGone: false,
-      examined: undefined,
-      reconnect: undefined,
-      grace: undefined,
-      isUnreachable: false,
-      failure: undefined,
     }
     this.#peers.set(workerId, peer)
     this.#startGrace(workerId, peer)
@@ -147,22 +132,25 @@ export class WorkerLinks {
     if (wasListed) this.#handler.onUnreachable()
   }
 
-  send(workerId: string, message: LeaderMessage, lines: readonly string[] = []): void {
-    this.#linkTo(workerId)?.send(addressed(message, workerId), lines)
+  /** The worker's node must have a link. */
+  openChannel(workerId: string): WorkerChannel {
+    const { channels, link } = this.#peers.get(nodeIdOf(workerId))!
+    channels.get(workerId)?.close()
+    channels.set(workerId, new WorkerChannel(workerId, link!, this.#options.platform.clock))
+    return channels.get(workerId)!
   }
 
-  /** Sends the message together with the next one, or after the present callback. */
-  sendSoon(workerId: string, message: LeaderMessage, lines: readonly string[]): void {
-    this.#linkTo(workerId)?.sendSoon(addressed(message, workerId), lines)
+  closeChannel(workerId: string): void {
+    this.channelTo(workerId)?.close()
+    this.#peers.get(nodeIdOf(workerId))?.channels.delete(workerId)
   }
 
-  /** For a message that nothing waits for. It keeps its place among the other messages. */
-  sendLazily(workerId: string, message: LeaderMessage): void {
-    this.#linkTo(workerId)?.sendLazily(addressed(message, workerId))
+  channelTo(workerId: string): WorkerChannel | undefined {
+    return this.#peers.get(nodeIdOf(workerId))?.channels.get(workerId)
   }
 
-  isLinked(workerId: string): boolean {
-    return this.#peers.get(workerId)?.isOpen === true
+  channelsOf(nodeId: string): WorkerChannel[] {
+    return [...(this.#peers.get(nodeId)?.channels.values() ?? [])]
   }
 
   /** What the worker's clocks show now, at least. The error is the time that their last reading took to arrive. */
@@ -197,7 +185,7 @@ export class WorkerLinks {
    */
   cut(workerId: string): void {
     const peer = this.#peers.get(workerId)
-    if (peer?.isOpen !== true) return
+    if (peer?.state !== 'open') return
     this.#unlink(workerId, peer)
     peer.link!.close()
   }
@@ -207,13 +195,9 @@ export class WorkerLinks {
     for (const [workerId, peer] of this.#peers) this.#end(workerId, peer)
   }
 
-  #linkTo(workerId: string): LeaderLink | undefined {
-    const peer = this.#peers.get(nodeIdOf(workerId))
-    return peer?.isOpen === true ? peer.link : undefined
-  }
-
   #end(workerId: string, peer: WorkerPeer): void {
     this.#options.leases?.withdraw(workerId)
+    for (const channel of peer.channels.values()) channel.close()
     peer.reconnect?.cancel()
     peer.grace?.cancel()
     peer.link?.close()
@@ -223,7 +207,7 @@ export class WorkerLinks {
     const { platform, network, offers, leases, leaderId, fencingToken } = this.#options
     const { endpoint } = peer
     const lease = endpoint.port === 0 ? leases?.offer(workerId) : undefined
-    const link = new LeaderLink(
+    peer.link = new LeaderLink(
       { clock: platform.clock, network, offers, endpoint, leaderId, workerId, fencingToken, lease },
       {
         onOpen: introduction => this.#onOpen(workerId, peer, introduction),
@@ -231,7 +215,6 @@ export class WorkerLinks {
         onClose: error => this.#onClose(workerId, peer, error),
       },
     )
-    peer.link = link
   }
 
   #isPresent(workerId: string, peer: WorkerPeer): boolean {
@@ -239,7 +222,7 @@ export class WorkerLinks {
   }
 
   #onMessage(workerId: string, peer: WorkerPeer, message: WorkerMessage, lines: readonly string[]): void {
-    if (!this.#isPresent(workerId, peer) || !peer.isOpen) return
+    if (!this.#isPresent(workerId, peer) || peer.state !== 'open') return
     if (message.type === 'session') peer.process = { ...peer.process!, session: message.credentials }
     else if (message.type === 'clock') this.#noteClock(peer, message.sentAt)
     else if (message.type !== 'events') this.#handler.onMessage(workerId, message, lines)
@@ -252,8 +235,9 @@ export class WorkerLinks {
   #onOpen(workerId: string, peer: WorkerPeer, introduction: WorkerIntroduction): void {
     if (!this.#isPresent(workerId, peer)) return
     peer.grace?.cancel()
-    peer.grace = undefined
-    peer.isOpen = peer.hasLinked = true
+    const wasUnreachable = peer.state === 'unreachable'
+    peer.state = 'open'
+    peer.hasLinked = true
     peer.isGone = false
     peer.examined = undefined
     const { incarnation, hostProcess, credentials: session } = introduction
@@ -261,9 +245,7 @@ export class WorkerLinks {
     peer.backoff.reset()
     this.#noteClock(peer, introduction.sentAt)
     this.#handler.onLinked(workerId, introduction)
-    if (!peer.isUnreachable) return
-    peer.isUnreachable = false
-    this.#handler.onUnreachable()
+    if (wasUnreachable) this.#handler.onUnreachable()
   }
 
   #onClose(workerId: string, peer: WorkerPeer, error: Error | undefined): void {
@@ -284,8 +266,9 @@ export class WorkerLinks {
 
   #unlink(workerId: string, peer: WorkerPeer): void {
     this.#options.leases?.withdraw(workerId)
-    if (!peer.isOpen) return
-    peer.isOpen = false
+    if (peer.state !== 'open') return
+    peer.state = 'down'
+    for (const id of peer.channels.keys()) this.closeChannel(id)
     this.#handler.onUnlinked(workerId)
     this.#startGrace(workerId, peer)
   }
@@ -306,8 +289,10 @@ export class WorkerLinks {
     const { clock } = this.#options.platform
     peer.unlinkedAtMs = clock.nowMs()
     peer.grace = clock.setTimer(LINK_GRACE_MS, () => {
-      peer.isUnreachable = true
-      peer.grace = clock.setTimer(peer.patienceMs - LINK_GRACE_MS, () => this.#forget(workerId, peer))
+      peer.state = 'unreachable'
+      // By then, the worker's `WorkerPermit` has ended.
+      const patienceMs = (CUT_OFF_TIMEOUTS + 1) * peer.sessionTimeoutMs + NOTICE_MS
+      peer.grace = clock.setTimer(patienceMs - LINK_GRACE_MS, () => this.#forget(workerId, peer))
       peer.examined ??= this.#examine(workerId, peer)
       // Give a worker of a hub more time for its first link. After a restart of the hub they return one by
       // one, and the first must not take the recorded tasks of the others.
@@ -324,17 +309,12 @@ export class WorkerLinks {
   }
 
   #isListed(workerId: string, peer: WorkerPeer): boolean {
-    return peer.isUnreachable || this.#options.leases?.holders.isSilent(workerId) === true
+    return peer.state === 'unreachable' || this.#options.leases?.holders.isSilent(workerId) === true
   }
 }
 
-function addressed(message: LeaderMessage, workerId: string): LeaderMessage {
-  const at = workerId.indexOf('/')
-  return at < 0 ? message : { pool: workerId.slice(at + 1), ...message }
-}
-
-function reasonOf({ failure, endpoint, isOpen, hasLinked }: WorkerPeer): string {
-  if (isOpen) return 'it has gone silent'
+function reasonOf({ failure, endpoint, state, hasLinked }: WorkerPeer): string {
+  if (state === 'open') return 'it has gone silent'
   if (endpoint.port !== 0) return failure ?? 'it does not answer'
   return hasLinked ? 'its connection has ended' : 'it has not connected to this leader'
 }

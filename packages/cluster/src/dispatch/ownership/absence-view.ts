@@ -13,6 +13,7 @@ import type { WorkerLinks } from '../links/worker-links.ts'
 
 /**
  * Changes within this time share one publication, because a thousand workers may go and return one by one.
+ * A longer list waits a millisecond per worker, so that its cost per second is constant.
  */
 const PUBLISH_MS = 50
 /** Limits the published jobs, because the absences of all jobs and workers must fit into one znode. */
@@ -54,7 +55,8 @@ export class AbsenceView {
   /** A worker has become unreachable or silent, or is back. */
   onChange(): void {
     this.#listed = undefined
-    this.#timer ??= this.#sources.clock.setTimer(PUBLISH_MS, () => this.#publish())
+    const delayMs = Math.max(PUBLISH_MS, this.#logged.size)
+    this.#timer ??= this.#sources.clock.setTimer(delayMs, () => this.#publish())
   }
 
   ofTask(backlogId: string, ticket: number): Absence | undefined {

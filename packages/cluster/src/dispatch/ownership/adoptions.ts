@@ -38,7 +38,8 @@ export class Adoptions {
     const node = this.#table.addNode(begun.workerId, nowMs)
     // The record may name an earlier process, or a pool that a linked node has closed.
     const isGone = node.hasLink || (known !== undefined && known.incarnation !== begun.incarnation)
-    const worker = isGone ? WorkerLoad.recorded(begun) : (known ?? WorkerLoad.recorded(begun, node))
+    const recorded = { ...begun, slots: begun.slots ?? 1, tasks: [], labels: [], isSelf: false }
+    const worker = isGone ? new WorkerLoad(recorded) : (known ?? new WorkerLoad(recorded, node, this.#table))
     for (const item of items) if (backlog.adopt(item, nowMs)) hold(worker, backlog, item)
     for (const [index, atMs] of begun.starts ?? [])
       if (worker.begin(backlog.spec.id, index)) backlog.restoreStart?.(index, atMs)
@@ -82,7 +83,7 @@ export class Adoptions {
       ([backlog, [index]]) => heldIndexes.get(backlog.spec.id)?.has(index) !== true,
     )
     for (const [backlog, item] of unsent.toReversed()) backlog.takeBack(item, workerId)
-    const worker = new WorkerLoad(linked, node, demand => this.#table.precedence.applies(demand))
+    const worker = new WorkerLoad(linked, node, this.#table)
     this.#table.add(worker)
     worker.linkedAtMs = nowMs
     let usesLimits = false
@@ -130,8 +131,9 @@ export class Adoptions {
   #mayBeElsewhere(backlog: Backlog, item: Item, wasGivenUp: boolean): boolean {
     const { id, queue } = backlog.spec
     if (queue === undefined && backlog.isLimited !== true) return false
-    if (!isExclusive(backlog.tenureOf(item))) return this.#table.isWithLinkedWorker(id, item[0])
-    if (this.#table.isInFlight(id, item[0])) return true
+    const holders = this.#table.holders.of(id, item[0])
+    if (!isExclusive(backlog.tenureOf(item))) return holders.some(({ linked }) => linked)
+    if (holders.length > 0) return true
     return wasGivenUp && !backlog.isAssigned(item[0]) && this.#ownership.mayHideTasks(queue)
   }
 }

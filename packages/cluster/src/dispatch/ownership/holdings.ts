@@ -87,7 +87,7 @@ export class Holdings {
   }
 
   holderOf(backlogId: string, index: number): Holder | undefined {
-    const [worker] = this.#table.holdersOf(backlogId, index)
+    const [worker] = this.#table.holders.of(backlogId, index)
     return worker && { workerId: worker.workerId, codeVersion: worker.codeVersion }
   }
 

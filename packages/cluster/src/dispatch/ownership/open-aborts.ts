@@ -1,4 +1,5 @@
-import { deferred } from '@conclave/core'
+import { deferred, type Deferred } from '@conclave/core'
+import type { WorkerLinks } from '../links/worker-links.ts'
 import type { AbortedAttempt, Holdings } from './holdings.ts'
 
 /**
@@ -7,28 +8,23 @@ import type { AbortedAttempt, Holdings } from './holdings.ts'
  */
 export type AbortProof = 'lapsed' | 'told'
 
-export interface OpenAbortsPorts {
-  readonly holdings: Pick<Holdings, 'isFinding' | 'nodesOf' | 'hasLapsed'>
-  readonly isGone: (nodeId: string) => boolean
-  /** Identifies the node's present link. Each new link gets a new object. */
-  readonly linkOf: (nodeId: string) => object | undefined
-  /** Tells the node of the abort. Resolves when it has answered, or when its link or its pool has ended. */
-  readonly ask: (nodeId: string, holder: AbortedAttempt['holder']) => Promise<unknown>
-}
-
 /** An aborted attempt keeps its key and its share of the limits until its worker has heard of the abort, or has lost it. */
 export class OpenAborts {
-  readonly #ports: OpenAbortsPorts
+  /** Resolve this when the leader has read the registry. Before that, a living worker would count as gone. */
+  readonly registry: Deferred<void> = deferred()
+  readonly #holdings: Holdings
+  readonly #links: WorkerLinks
   /**
    * One shared wait per queue for the attempts without a known holder. A bulk action may cancel the first
    * task of each of a million keys.
    */
   readonly #withoutHolder = new Map<string, Promise<AbortProof>>()
-  #changed = deferred<void>()
+  readonly #changes = new Map<string, Deferred<void>>()
   #count = 0
 
-  constructor(ports: OpenAbortsPorts) {
-    this.#ports = ports
+  constructor(holdings: Holdings, links: WorkerLinks) {
+    this.#holdings = holdings
+    this.#links = links
   }
 
   get isEmpty(): boolean {
@@ -43,18 +39,29 @@ export class OpenAborts {
     return this.#withoutHolder.get(name)!
   }
 
-  /** The leader has read the registry, or a node has linked, has gone, or has lost its lease. */
-  onChange(): void {
-    this.#changed.resolve()
-    this.#changed = deferred()
+  /** The node has linked, has gone, or has lost its lease. */
+  onChange(nodeId: string): void {
+    this.#changes.get(nodeId)?.resolve()
+    this.#changes.delete(nodeId)
+  }
+
+  /**
+   * Resolves to whether the node has heard of the aborts so far, or only of the `holder`'s. A node handles its
+   * messages in order, so its answer to a recall is the proof.
+   */
+  async confirm(nodeId: string, holder?: AbortedAttempt['holder']): Promise<boolean> {
+    const main = this.#links.channelTo(nodeId)
+    const channels = holder ? [this.#links.channelTo(holder.workerId)] : this.#links.channelsOf(nodeId)
+    if (holder) channels[0]?.send({ type: 'release', jobId: holder.backlogId, indexes: [holder.index] })
+    for (const channel of channels) channel?.recallStrictly()
+    await Promise.all(channels.flatMap(channel => channel?.answer ?? []))
+    return main?.isOpen === true
   }
 
   async #await(attempt: AbortedAttempt): Promise<AbortProof> {
-    const { holdings } = this.#ports
     this.#count++
-    // Wait until the leader has read the registry. Before that, a living worker would count as gone.
-    while (holdings.isFinding) await this.#changed.promise
-    const nodeIds = holdings.nodesOf(attempt)
+    if (this.#holdings.isFinding) await this.registry.promise
+    const nodeIds = this.#holdings.nodesOf(attempt)
     let last: AbortProof = 'told'
     await Promise.all(nodeIds.map(async nodeId => (last = await this.#stoppedOn(nodeId, attempt))))
     this.#count--
@@ -62,12 +69,12 @@ export class OpenAborts {
   }
 
   async #stoppedOn(nodeId: string, attempt: AbortedAttempt): Promise<AbortProof> {
-    const { holdings, isGone, linkOf, ask } = this.#ports
-    while (!isGone(nodeId)) {
-      if (holdings.hasLapsed(nodeId, attempt)) return 'lapsed'
-      const link = linkOf(nodeId)
-      await (link === undefined ? this.#changed.promise : ask(nodeId, attempt.holder))
-      if (link !== undefined && linkOf(nodeId) === link) break
+    while (!this.#links.isGone(nodeId)) {
+      if (this.#holdings.hasLapsed(nodeId, attempt)) return 'lapsed'
+      if (!this.#changes.has(nodeId)) this.#changes.set(nodeId, deferred())
+      const change = this.#changes.get(nodeId)!
+      if (await this.confirm(nodeId, attempt.holder)) break
+      await change.promise
     }
     return 'told'
   }

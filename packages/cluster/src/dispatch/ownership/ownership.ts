@@ -15,6 +15,13 @@ import { FIRST_LINKS_MS, type WorkerTable } from '../worker-table.ts'
 /** How long a worker with recorded tasks has to link to a new leader, or to appear in the registry. */
 const MISSING_MS = 2_000
 
+/** The slots that one pass over the absent nodes can hand out. */
+interface Offer {
+  /** Returns `undefined` if no worker can take over the tasks of this backlog. */
+  slotsFor(spec: BacklogSpec): number | undefined
+  usedSlots: number
+}
+
 export interface OwnershipPorts {
   /** Replaces the reservations. This may change any backlog. */
   readonly reserveFor: (absentees: readonly WorkerNode[]) => void
@@ -33,6 +40,8 @@ export class Ownership {
   readonly #table: WorkerTable
   readonly #ports: OwnershipPorts
   readonly #absentees = new Set<WorkerNode>()
+  /** The absent nodes whose `deadline` tasks wait for a slot elsewhere. Each check rebuilds this. */
+  readonly #awaitingSlots = new Map<BacklogSpec, Set<WorkerNode>>()
   readonly #reservedJobs = new Set<string>()
   /**
    * The `Loss` of each task of an absent worker. It is computed only once, or the tasks that move last would seem to
@@ -114,7 +123,7 @@ export class Ownership {
     node.enter('absent')
     node.isSuspected ||= isSuspected
     if (isSuspected && this.#absentees.has(node)) this.#reservations = 'due'
-    this.#moveTasks(node, nowMs)
+    this.#moveTasks(node, this.#idleSlots(nowMs))
   }
 
   onLapsed(nodeId: string, lapse: Lapse, nowMs: number): void {
@@ -124,7 +133,7 @@ export class Ownership {
     if (this.#absentees.has(node)) this.#reservations = 'due'
     if (lapse.except.length === 0) this.onKnown(nodeId)
     this.#table.stopAwaiting(nodeId)
-    this.#moveTasks(node, nowMs)
+    this.#moveTasks(node, this.#idleSlots(nowMs))
   }
 
   /** Removes a pool, or a node with its pools. */
@@ -135,18 +144,34 @@ export class Ownership {
     this.onKnown(workerId)
     this.#table.stopAwaiting(workerId)
     this.#table.nodes.delete(workerId)
-    for (const worker of gone) this.#table.remove(worker.workerId)
     this.lose(gone)
+    for (const worker of gone) this.#table.remove(worker)
   }
 
   check(nowMs: number): void {
     if (this.#reservations === 'outdated') this.#reservations = 'due'
+    const offer = this.#idleSlots(nowMs)
+    this.#awaitingSlots.clear()
     for (const node of this.#table.nodes.values()) {
       const missingMs = nowMs - Math.max(node.knownSinceMs, this.#table.foundAtMs)
-      if (node.isAbsent) this.#moveTasks(node, nowMs)
+      if (node.isAbsent) this.#moveTasks(node, offer)
       else if (node.state !== 'recorded' || missingMs < MISSING_MS) continue
       else if (this.#ports.isStandIn) this.onAbsent(node.id, true, nowMs)
       else this.onGone(node.id)
+    }
+  }
+
+  /** A busy cluster never shows an idle slot, so a `deadline` task moves when another task finishes. */
+  onFinished(worker: WorkerLoad, count: number, nowMs: number): void {
+    for (const [spec, nodes] of this.#awaitingSlots) {
+      if (!canTakeOver(worker, spec, nowMs)) continue
+      const offer: Offer = { slotsFor: ({ id }) => (id === spec.id ? count : undefined), usedSlots: 0 }
+      for (const node of nodes) {
+        if (node.isAbsent) this.#moveTasks(node, offer)
+        if (offer.usedSlots === count) return
+        nodes.delete(node)
+      }
+      count -= offer.usedSlots
     }
   }
 
@@ -202,31 +227,37 @@ export class Ownership {
   }
 
   /** Takes each task whose tenure has ended from an absent node. */
-  #moveTasks(node: WorkerNode, nowMs: number): void {
+  #moveTasks(node: WorkerNode, offer: Offer): void {
     const workers = this.#table.neighboursOf(node.id)
-    const specs = workers.flatMap(({ inFlight }) => [...inFlight].map(({ spec }) => spec))
-    const takers = new Map(specs.map(spec => [spec.id, this.#takersOf(spec, nowMs)]))
-    let usedSlots = 0
     this.lose(workers, ({ spec, item }, tenure) => {
-      const { exist, idleSlots } = takers.get(spec.id)!
       const hasForfeited = node.hasForfeited(tenure, spec.queue)
       if (isExclusive(tenure)) return hasForfeited
-      if (tenure === 'link' || hasForfeited) return exist || node.isSuspected
+      const slots = offer.slotsFor(spec)
+      if (tenure === 'link' || hasForfeited) return slots !== undefined || node.isSuspected
       if (this.#agenda.peek(spec.id)!.backlog.canRestartInTime?.(item[0]) !== true) return false
-      return node.isSuspected || (exist && usedSlots++ < idleSlots)
+      const hasSlot = offer.usedSlots < (slots ?? 0)
+      if (hasSlot) offer.usedSlots++
+      else this.#awaitingSlots.set(spec, (this.#awaitingSlots.get(spec) ?? new Set<WorkerNode>()).add(node))
+      return hasSlot || node.isSuspected
     })
-    for (const { workerId, inFlightCount } of workers) if (inFlightCount === 0) this.#table.remove(workerId)
+    for (const worker of workers) if (worker.inFlightCount === 0) this.#table.remove(worker)
   }
 
-  /**
-   * Finds the workers that are ready to take over tasks of this backlog. After a common outage, the first worker
-   * that returns must not take the tasks of all others.
-   */
-  #takersOf(spec: BacklogSpec, nowMs: number): { readonly exist: boolean; readonly idleSlots: number } {
-    const takers = [...this.#table.workers.values()].filter(
-      worker => worker.canRun(spec) && nowMs - worker.linkedAtMs >= FIRST_LINKS_MS,
-    )
-    const idleSlots = takers.reduce((sum, worker) => sum + Math.max(0, worker.idleSlots), 0)
-    return { exist: takers.length > 0, idleSlots }
+  #idleSlots(nowMs: number): Offer {
+    const counts = new Map<string, number | undefined>()
+    const slotsFor = (spec: BacklogSpec): number | undefined => {
+      if (counts.has(spec.id)) return counts.get(spec.id)
+      let slots: number | undefined
+      for (const worker of this.#table.workers.values())
+        if (canTakeOver(worker, spec, nowMs)) slots = (slots ?? 0) + Math.max(0, worker.idleSlots)
+      counts.set(spec.id, slots)
+      return slots
+    }
+    return { slotsFor, usedSlots: 0 }
   }
+}
+
+/** After a common outage, the first worker that returns must not take the tasks of all others. */
+function canTakeOver(worker: WorkerLoad, spec: BacklogSpec, nowMs: number): boolean {
+  return worker.canRun(spec) && nowMs - worker.linkedAtMs >= FIRST_LINKS_MS
 }

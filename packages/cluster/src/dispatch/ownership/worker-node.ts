@@ -36,6 +36,7 @@ export interface Lapse {
 /** One process. Its workers share its link, its lease and its death. */
 export class WorkerNode {
   readonly id: string
+  readonly workerIds = new Set<string>()
   /** When the leader first heard of the node. */
   readonly knownSinceMs: number
   /** The node was in the registry at the start of the term, and has not linked since. */

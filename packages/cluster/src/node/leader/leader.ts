@@ -105,13 +105,13 @@ export class Leader {
           ofQueue: queue => dispatcher.absences.ofQueue(queue),
         },
         seatTimeoutMs: options.seatTimeoutMs,
-        stopped: attempt => dispatcher.stopped(attempt),
+        stopped: attempt => dispatcher.aborts.stopped(attempt),
         foresee: (backlogId, tickets) => dispatcher.foresee(backlogId, tickets),
         hasWorkerFor: spec => dispatcher.holdings.workers.some(worker => isEquippedFor(worker, spec)),
         stalls: () =>
           new Map(dispatcher.inspect('ready').backlogs.map(({ backlogId, stalled }) => [backlogId, stalled])),
         tellAttempt: ({ workerId, backlogId, ticket, entries }) =>
-          dispatcher.tellAttempt(workerId, { backlogId, index: ticket }, entries),
+          dispatcher.links.channelTo(workerId)?.tellAttempt(backlogId, ticket, entries),
       },
     })
     const unreachable = new FencedValue({ zk, logger, path: layout.unreachable, fence })
@@ -153,7 +153,7 @@ export class Leader {
       fence,
       leadsWithoutWorkers: options.seatTimeoutMs !== undefined,
       work: () => this.#work(),
-      isLinked: workerId => dispatcher.isLinked(workerId),
+      isLinked: workerId => dispatcher.links.channelTo(workerId) !== undefined,
       knowsTasksOf: workerId => dispatcher.holdings.knowsTasksOf(workerId),
       onDrained: workerIds => dispatcher.step({ type: 'workersDrained', workerIds }),
     })
@@ -236,7 +236,7 @@ export class Leader {
   workerRemoved(workerId: string): void {
     if (workerId === this.#nodeId) return
     this.#fleet.workerRemoved(workerId)
-    this.#dispatcher.removeWorker(workerId)
+    this.#dispatcher.links.remove(workerId)
   }
 
   /** What the node's reports say about its term. */

@@ -16,7 +16,85 @@ test('a silent worker - gets tasks again once it speaks', () =>
     expect(await task.result()).toBe('w 1')
   }))
 
+test.for([
+  ['in', 1],
+  ['in', 3],
+  ['out', 1],
+] as const)('a worker whose traffic "%s" is cut, with %i hubs - gets no tasks meanwhile', ([way, hubs]) =>
+  story(
+    async ({ world, queue, w, told, addWorker }) => {
+      const rival = await addWorker('rival')
+      await world.sleep(1_000)
+      w.host.blocked = way
+      await world.sleep(4_200)
+      await queue.addMany(Array(30).fill({ task: 'next', input: null, attempts: 1 }))
+      await world.sleep(500)
+      expect(told).toEqual(Array(30).fill('next begins on rival'))
+      w.reconnect()
+      await rival.worker.close()
+      expect(await (await queue.add('next', null)).result()).toBe('w 1')
+    },
+    { hubs },
+  ),
+)
+
 describe('a task with a deadline', () => {
+  const UNKNOWN = { outcome: 'unknown', error: { name: 'WorkerLostError' } }
+
+  test('moves from a dead worker to the next slot that a busy worker frees', () =>
+    story(async ({ world, w, cluster }) => {
+      const queue = cluster.queue('slow')
+      const rival = await world.connect('rival')
+      await w.queue('slow').work(() => world.sleep(60_000))
+      const task = await queue.add('run', null, { expiresInMs: 8_000 })
+      await rival.queue('slow').work(() => world.sleep(730).then(() => 'rival'))
+      await queue.addMany(Array(30).fill({ task: 'run', input: null }))
+      await world.sleep(1_000)
+      w.kill()
+      expect(await task.result()).toBe('rival')
+    }))
+
+  test('does not start after a suspension that follows its arrival', () =>
+    story(async ({ world, w, cluster }) => {
+      let starts = 0
+      // The first task suspends the machine. The code behind it sees only the wall clock advance.
+      const suspend = () => {
+        starts++
+        const resumesAtMs = world.clock.wallMs() + 5_000
+        w.host.platform.clock.wallMs = () => Math.max(resumesAtMs, world.clock.wallMs())
+        void w.host.suspend(() => world.sleep(5_000))
+      }
+      const queue = cluster.queue('codes')
+      const add = () => queue.add('send', null, { expiresInMs: 3_000 })
+      const [, second] = [await add(), await add()]
+      await w.queue('codes').work(suspend, { concurrency: 2 })
+      await expect(second.result()).rejects.toMatchObject({ error: { code: 'TASK_EXPIRED' } })
+      expect(starts).toBe(1)
+    }))
+
+  test('has an unknown outcome if its start was never reported', () =>
+    story(async ({ world, queue, w, told, addWorker }) => {
+      await world.sleep(1_000)
+      w.host.blocked = 'out'
+      const task = await queue.add('next', null, { expiresInMs: 2_000 })
+      await addWorker('rival')
+      await expect(task.result()).rejects.toMatchObject(UNKNOWN)
+      expect(told).toEqual(['next begins on w'])
+      expect((await task.info()).history).toMatchObject([{ state: 'lost' }])
+    }))
+
+  test.for([
+    ['its session ends', { expiresInMs: 2_000 }],
+    ['its retry finds no worker', { expiresInMs: 30_000, ...KEY }],
+  ] as const)('has an unknown outcome if its worker is lost, and %s', ([, options]) =>
+    story(async ({ world, queue, w }) => {
+      const task = await queue.add('hang', null, options)
+      await world.sleep(1_000)
+      w.kill()
+      await expect(task.result()).rejects.toMatchObject(UNKNOWN)
+    }),
+  )
+
   test('moves at once from a dead worker if it can restart in time', () =>
     story(async ({ w, hang }) => {
       const task = await hang({ expiresInMs: 5_000 })
