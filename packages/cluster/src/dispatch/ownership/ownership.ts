@@ -14,6 +14,8 @@ import { FIRST_LINKS_MS, type WorkerTable } from '../worker-table.ts'
 
 /** How long a worker with recorded tasks has to link to a new leader, or to appear in the registry. */
 const MISSING_MS = 2_000
+/** With more absentees, their losses share one update of the reservations. */
+const MAX_EAGER_ABSENTEES = 16
 
 /** The slots that one pass over the absent nodes can hand out. */
 interface Offer {
@@ -122,7 +124,7 @@ export class Ownership {
     if (node === undefined || node.hasLink) return
     node.enter('absent')
     node.isSuspected ||= isSuspected
-    if (isSuspected && this.#absentees.has(node)) this.#reservations = 'due'
+    if (isSuspected) this.#reviewReservations(node)
     this.#moveTasks(node, this.#idleSlots(nowMs))
   }
 
@@ -130,7 +132,7 @@ export class Ownership {
     const node = this.#table.nodes.get(nodeId)
     if (node === undefined) return
     node.enter('lapsed', lapse)
-    if (this.#absentees.has(node)) this.#reservations = 'due'
+    this.#reviewReservations(node)
     if (lapse.except.length === 0) this.onKnown(nodeId)
     this.#table.stopAwaiting(nodeId)
     this.#moveTasks(node, this.#idleSlots(nowMs))
@@ -217,6 +219,11 @@ export class Ownership {
       // as lost.
       for (const backlog of spared) this.#ports.onSpared(worker, backlog)
     }
+  }
+
+  #reviewReservations(node: WorkerNode): void {
+    if (!this.#absentees.has(node) || this.#reservations === 'due') return
+    this.#reservations = this.#absentees.size > MAX_EAGER_ABSENTEES ? 'outdated' : 'due'
   }
 
   #freeJobs(nowMs: number): void {
