@@ -7,9 +7,9 @@ import { Worker } from 'node:worker_threads'
 import { beforeEach, TestRunner } from 'vitest'
 import { search } from './search.mjs'
 
-const { CONCLAVE_PLAN, CONCLAVE_JOURNAL } = process.env
+const { CONCLAVE_MUTANT_PLAN, CONCLAVE_JOURNAL } = process.env
 /** For each test: the mutants that it covers, and its CPU time without them. */
-const plan = JSON.parse(readFileSync(CONCLAVE_PLAN, 'utf8'))
+const plan = JSON.parse(readFileSync(CONCLAVE_MUTANT_PLAN, 'utf8'))
 const journal = new Map(readFileSync(CONCLAVE_JOURNAL, 'utf8').split('\n').slice(0, -1).map(JSON.parse))
 /** The CPU time at which the process ends. A thread watches it, because a mutant may block the event loop. */
 const deadlineMs = (globalThis.deadlineMs ??= startWatchdog())

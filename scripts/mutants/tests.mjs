@@ -51,7 +51,7 @@ export async function huntInProcess(tests, open, onFound) {
         ids.some(id => open.has(id)) && cpuMs <= maxMs && cpuMs > (ROUNDS_MS[round - 1] ?? -1),
     )
     const plan = own.map(({ title, ids, cpuMs }) => [title, { ids: ids.filter(id => open.has(id)), cpuMs }])
-    env.CONCLAVE_PLAN = write('plan.json', JSON.stringify(Object.fromEntries(plan)))
+    env.CONCLAVE_MUTANT_PLAN = write('plan.json', JSON.stringify(Object.fromEntries(plan)))
     for (let left = own; left.length > 0;) {
       const before = read('journal.txt')
       await vitest('unit', filesOf(left), { env })

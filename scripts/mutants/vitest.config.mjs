@@ -3,7 +3,7 @@
 import { BaseSequencer } from 'vitest/node'
 import base from '../../vitest.config.ts'
 
-const { CONCLAVE_FILES, CONCLAVE_PLAN, CONCLAVE_TEST_TIMEOUT_MS, CONCLAVE_WORKERS } = process.env
+const { CONCLAVE_FILES, CONCLAVE_MUTANT_PLAN, CONCLAVE_TEST_TIMEOUT_MS, CONCLAVE_WORKERS } = process.env
 const limitMs = Number(CONCLAVE_TEST_TIMEOUT_MS)
 
 class GivenOrder extends BaseSequencer {
@@ -22,7 +22,7 @@ const projects = base.test.projects.map(({ test, resolve, ssr }) => ({
     maxWorkers: test.name === 'unit' ? 1 : Number(CONCLAVE_WORKERS),
     // Vite's cache serves many short runs better than a new bundle for each.
     globalSetup: [],
-    setupFiles: ['name-tests', ...(CONCLAVE_PLAN ? ['in-process'] : [])].map(
+    setupFiles: ['name-tests', ...(CONCLAVE_MUTANT_PLAN ? ['in-process'] : [])].map(
       name => `scripts/mutants/${name}.mjs`,
     ),
     experimental: { fsModuleCache: true, fsModuleCachePath: '../modules' },

@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest'
 import { LeaseMachine } from '../../src/dispatch/leases/lease-machine.ts'
+import { decodeLeaseRecord } from '../../src/dispatch/leases/lease-record.ts'
+import { encodeRecord } from '../../src/base/znodes/record-format.ts'
 
 const TERMS = { leaseMs: 15_000, queues: [] }
 const NO_LEASES = { by: 'other', terms: TERMS, lapsed: [], graced: [] }
@@ -136,4 +138,33 @@ test.for([
   step({ type: 'written' })
   step({ type: 'linked', nodeId: 'w1' })
   expect(typesOf(ask('w1'))).toEqual(types)
+})
+
+test('lease machine - a worker is silent after 3 s without a request', () => {
+  const { machine, step, passTo } = leader()
+  step({ type: 'linked', nodeId: 'a' })
+  passTo(2_999)
+  expect(machine.isSilent('a')).toBe(false)
+  passTo(3_000)
+  expect(machine.isSilent('a')).toBe(true)
+})
+
+test("lease machine - grants a queue's lowered lease at once, but waits for the former lease", () => {
+  let leaseMs = 60_000
+  const wanted = () => ({ ...TERMS, queues: [['q', leaseMs]] })
+  const { machine, ask, step, passTo } = leader({ wanted, isInOffice: () => true })
+  ask('a')
+  step({ type: 'written' })
+  leaseMs = 20_000
+  passTo(250)
+  expect(ask('a')).toMatchObject([{ terms: { queues: [['q', 20_000]] } }])
+  expect([60_249, 60_250].map(atMs => machine.termsAt(atMs).queues[0]![1])).toEqual([60_000, 20_000])
+})
+
+test('lease record - is ignored if any part is damaged', () => {
+  const decode = (changes: object) => decodeLeaseRecord(encodeRecord({ ...NO_LEASES, ...changes }), '/leases')
+  expect(decode({})).toMatchObject(NO_LEASES)
+  for (const terms of [null, { ...TERMS, leaseMs: 'long' }, { ...TERMS, queues: [['q']] }])
+    expect(decode({ terms })).toBeUndefined()
+  expect([decode({ lapsed: [1] }), decode({ graced: 1 })]).toEqual([undefined, undefined])
 })

@@ -17,3 +17,12 @@ test.for([
   expect(state.leftMs([50_000, 50_000])).toBe(9_000)
   expect(state.leftMs([50_000, 50_000], 'videos')).toBe(leftMs)
 })
+
+test('a grace period ends with the answer of a later leader, and not of the stopping hub', () => {
+  const state = new LeaseState()
+  state.onAnswer({ type: 'grace' }, 1n)
+  renew(state, 0, 10_000)
+  expect(state.hasGrace).toBe(true)
+  state.onAnswer({ type: 'renewed', sentAt: [0, 0], leaseMs: 10_000, queues: [] }, 2n)
+  expect(state.hasGrace).toBe(false)
+})
