@@ -5,6 +5,7 @@ import {
   defineQueue,
   type ClusterConnection,
   type DefinedContext,
+  type DefinedTask,
   type HandlerContext,
 } from '@conclave/cluster'
 import { expectTypeOf } from 'vitest'
@@ -56,6 +57,18 @@ export async function check(cluster: ClusterConnection): Promise<void> {
   // @ts-expect-error -- a misspelt event
   await task.send('aproved', { by: 'Ada' })
   await task.runNow()
+  await task.change({ input: 'June', priority: 1 })
+  await queue.task('a').change({ input: 'June' })
+  // @ts-expect-error -- a wrong input
+  await task.change({ input: 6 })
+  // @ts-expect-error -- a wrong input
+  await task.retry({ input: 6 })
+  // @ts-expect-error -- the date would arrive as a string
+  await queue.task<'remind'>('a').change({ input: { at: new Date() } })
+  await queue.task<'remind'>('a').change({ input: { at: new Date() }, encoding: 'rich' })
+  await queue.task<'remind', 'rich'>('a').retry({ input: { at: new Date() } })
+  expectTypeOf(await task.input()).toEqualTypeOf<string>()
+  expectTypeOf(task).toExtend<DefinedTask<string, Messages>>()
   expectTypeOf((await task.info()).progress).toEqualTypeOf<number | undefined>()
   for await (const event of task.events())
     if (event.type === 'progress') expectTypeOf(event.value).toEqualTypeOf<number>()

@@ -1,5 +1,6 @@
 // A definition exists only for the compiler. At run time it is the queue's name, and its queue is an ordinary `Queue`.
 
+import type { WaitOptions } from '@conclave/recipes'
 import { checkQueueName } from '../../base/tasks/queue-options.ts'
 import type { Handler, Handlers, QueueWorker, WorkOptions } from '../../base/tasks/queue-worker.ts'
 import type { Received } from '../../base/tasks/received.ts'
@@ -12,6 +13,7 @@ import type { QueueEvent, QueueEventsOptions, TaskProgress } from '../model/insi
 import type { QueuedTaskInfo } from '../model/views.ts'
 import type { AddOptions, Queue } from './queue.ts'
 import type { QueuedTask, SendOptions } from './queued-task.ts'
+import type { NewInput, RetryTaskOptions, TaskChanges } from './task-changes.ts'
 
 /** What the tasks of a defined queue receive and report while they run. */
 export interface QueueMessages {
@@ -73,11 +75,32 @@ export interface DefinedContext<Messages extends QueueMessages>
   readonly progress: (value: Progress<Messages>) => void
 }
 
-/** A `QueuedTask` of a defined queue. */
-export interface DefinedTask<Output, Messages extends QueueMessages> extends Omit<
-  QueuedTask<Output>,
-  'send' | 'events' | 'info'
-> {
+/** Checks each member of a union, because a task of unknown name may have any of the queue's inputs. */
+type EachSendable<Value, Encoding extends ValueEncoding> = Value extends unknown
+  ? Sendable<Value, Encoding>
+  : never
+
+type WithInput<Options, Input, Encoding extends ValueEncoding> = Omit<Options, keyof NewInput> &
+  With<Encoding> & { readonly input?: NoInfer<EachSendable<Input, Encoding>> | undefined }
+
+/** A `QueuedTask` of a defined queue. `Stored` is the encoding of its input. */
+export interface DefinedTask<
+  Output,
+  Messages extends QueueMessages,
+  Input = unknown,
+  Stored extends ValueEncoding = ValueEncoding,
+> extends Omit<QueuedTask<Output>, 'send' | 'events' | 'info' | 'change' | 'retry' | 'input'> {
+  /** See `QueuedTask.change`. */
+  change<Encoding extends ValueEncoding = Stored>(
+    changes: WithInput<TaskChanges, Input, Encoding>,
+    options?: WaitOptions,
+  ): Promise<boolean>
+  /** See `QueuedTask.retry`. */
+  retry<Encoding extends ValueEncoding = Stored>(
+    options?: WithInput<RetryTaskOptions, Input, Encoding>,
+  ): Promise<boolean>
+  /** See `QueuedTask.input`. */
+  input(options?: WaitOptions): Promise<Input>
   /** See `QueuedTask.send`. */
   send<Event extends EventName<Messages>, Encoding extends ValueEncoding = 'json'>(
     event: Event,
@@ -103,6 +126,8 @@ type DefinedHandlers<Tasks, Messages extends QueueMessages> = {
   ) => ReturnType<NonNullable<Handlers<Tasks>[Name]>>
 }
 
+type InputOf<Tasks, Name extends TaskName<Tasks>> = { [Each in Name]: TaskInput<Tasks, Each> }[Name]
+
 type NewTask<Tasks, Name extends TaskName<Tasks>, Encoding extends ValueEncoding> = {
   [Each in Name]: Omit<AddOptions, 'encoding' | 'signal'> & {
     readonly task: Each
@@ -123,12 +148,12 @@ export interface DefinedQueue<Tasks, Messages extends QueueMessages = QueueMessa
   >(
     task: Name,
     ...rest: ValueAndOptions<TaskInput<Tasks, Name>, Encoding, AddOptions>
-  ): Promise<DefinedTask<TaskOutput<Tasks, Name, Encoding>, Messages>>
+  ): Promise<DefinedTask<TaskOutput<Tasks, Name, Encoding>, Messages, InputOf<Tasks, Name>, Encoding>>
   /** See `Queue.addMany`. */
   addMany<Name extends TaskName<Tasks>, Encoding extends ValueEncoding = 'json'>(
     tasks: Iterable<NewTask<Tasks, Name, NoInfer<Encoding>>>,
     options?: With<Encoding> & Pick<AddOptions, 'signal'>,
-  ): Promise<DefinedTask<TaskOutput<Tasks, Name, Encoding>, Messages>[]>
+  ): Promise<DefinedTask<TaskOutput<Tasks, Name, Encoding>, Messages, InputOf<Tasks, Name>, Encoding>[]>
   /** See `Queue.work`. */
   work(
     handlers:
@@ -141,7 +166,12 @@ export interface DefinedQueue<Tasks, Messages extends QueueMessages = QueueMessa
   /** See `Queue.task`. Its result is that of any task of the queue, unless you name one: `task<'render'>(id)`. */
   task<Name extends TaskName<Tasks> = TaskName<Tasks>, Encoding extends ValueEncoding = 'json'>(
     id: string,
-  ): DefinedTask<{ [Each in Name]: TaskOutput<Tasks, Each, Encoding> }[Name], Messages>
+  ): DefinedTask<
+    { [Each in Name]: TaskOutput<Tasks, Each, Encoding> }[Name],
+    Messages,
+    InputOf<Tasks, Name>,
+    Encoding
+  >
   /** See `Queue.events`. */
   events(options?: QueueEventsOptions<false>): AsyncIterableIterator<QueueEvent>
   events(
