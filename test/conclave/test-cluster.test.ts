@@ -1,4 +1,5 @@
-import { leakGuard } from '@conclave/testing'
+import { once } from 'node:events'
+import { eventually, leakGuard } from '@conclave/testing'
 import { batched, connectCluster } from 'conclave'
 import { testCluster, type TestCluster } from 'conclave/testing'
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest'
@@ -25,6 +26,73 @@ describe('test cluster', () => {
     expect(seen).toEqual([])
     await local.skip(HOUR / 2)
     expect(seen).toEqual([[1, 2]])
+  })
+
+  test('a skip ends the waits of batches that take all slots', async () => {
+    const queue = local.cluster.queue('wrapped')
+    const save = batched(rows => rows, { waitMs: HOUR })
+    await using _worker = await queue.work(
+      (n, context) => Promise.all([save(n, context), save(n, context)]),
+      { concurrency: 2 },
+    )
+    await queue.addMany([1, 2, 3, 4, 5].map(input => ({ task: 'save', input })))
+    await local.skip(1.5 * HOUR)
+    expect(await queue.stats()).toMatchObject({ succeeded: 2 })
+    await local.skip(2 * HOUR)
+    expect(await queue.stats()).toMatchObject({ succeeded: 5 })
+  })
+
+  test('a skip ends the wait of a batch in a task module', async () => {
+    await using own = await testCluster({
+      tasks: new URL('./support/batched-tasks.mjs', import.meta.url),
+      slots: 2,
+    })
+    const queue = own.cluster.queue('rows')
+    await own.skip(DAY)
+    const added = await queue.addMany([1, 2, 3].map(input => ({ task: 'count', input })))
+    await own.skip(HOUR / 2)
+    expect(await queue.stats()).toMatchObject({ succeeded: 0 })
+    await own.skipAll()
+    expect(await Promise.all(added.map(task => task.result()))).toEqual([2, 2, 1])
+  })
+
+  test('a closing node returns a single attempt that waits for a batch of its task module', async () => {
+    await using own = await testCluster({ tasks: new URL('./support/batched-tasks.mjs', import.meta.url) })
+    const queue = own.cluster.queue('rows')
+    const task = await queue.add('count', 1, { attempts: 1 })
+    await own.settle()
+    await own.nodes[1]!.close()
+    await queue.work({ count: () => 'moved' })
+    expect(await task.result()).toBe('moved')
+  })
+
+  test('the warning of a late start counts the skipped time', async () => {
+    const log = vi.fn()
+    await using own = await testCluster({ logger: { log } })
+    await own.skip(DAY)
+    await own.cluster.queue('q').add('timely', 1, { at: own.nowMs + HOUR, expiresInMs: 2 * HOUR })
+    await own.cluster.queue('q').add('late', 1, { delayMs: 2 * HOUR, expiresAt: own.nowMs + HOUR })
+    const warnings = log.mock.calls.map(([, text]) => text).filter(text => text.includes('its deadline'))
+    expect(warnings).toEqual([expect.stringContaining("'late'")])
+  })
+
+  test('a close that times out returns the single attempts that wait for a turn', async () => {
+    const queue = local.cluster.queue('turns')
+    const seen: unknown[] = []
+    const worker = await queue.work(
+      batched((rows, { signal }) => (seen.push(rows), once(signal, 'abort')), { waitMs: 0 }),
+    )
+    let started = 0
+    worker.on('started', () => started++)
+    const running = await queue.add('save', 0, { attempts: 1 })
+    await eventually(() => seen.length === 1)
+    const waiting = await queue.addMany([1, 2].map(input => ({ task: 'save', input, attempts: 1 })))
+    await eventually(() => started === 3)
+    await worker.close({ timeoutMs: 1 })
+    await using _next = await queue.work(n => n)
+    expect(await Promise.all(waiting.map(task => task.result()))).toEqual([1, 2])
+    await expect(running.result()).rejects.toThrow('may have had its effect')
+    expect(seen).toEqual([[0]])
   })
 
   test('a skip ends the delays within it, and keeps their outcomes', async () => {

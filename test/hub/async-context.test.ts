@@ -1,5 +1,6 @@
 // @module-tag ci
 
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { batched } from 'conclave'
 import { testCluster } from 'conclave/testing'
 import { expect, test } from 'vitest'
@@ -29,4 +30,20 @@ test('async context - leaks from no handler, batch, step or listener', async () 
 test('async context - leaks from no task of a module', async () => {
   await using local = await testCluster({ tasks: new URL('./support/tenant-tasks.mjs', import.meta.url) })
   expect(await leaksIn(local.cluster.queue('q'))).toEqual([])
+})
+
+test('async context - comes from the caller of work, but never from a task', async () => {
+  await using local = await testCluster()
+  const [outer, inner] = ['outer', 'inner'].map(name => local.cluster.queue(name))
+  const storage = new AsyncLocalStorage()
+  const read = () => storage.getStore()
+  const create = async (input, context) => {
+    const inherited = read()
+    storage.enterWith('tenant')
+    await inner.work(read)
+    return [inherited, await batched(rows => rows.map(read))(input, context), read()]
+  }
+  await storage.run('app', () => outer.work(create))
+  expect(await (await outer.add('create')).result()).toEqual(['app', 'app', 'tenant'])
+  expect(await (await inner.add('read')).result()).toBe('app')
 })

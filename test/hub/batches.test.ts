@@ -1,3 +1,4 @@
+import { deferred } from '@conclave/core'
 import { eventually } from '@conclave/testing'
 import { batched } from 'conclave'
 import { expect, test } from 'vitest'
@@ -59,4 +60,26 @@ test('batches - can await the close of their own worker', async () => {
   const save = (inputs: number[]): Promise<number[]> => worker.close().then(() => inputs)
   const worker = await queue.work(batched(save, { size: 2, waitMs: HOUR_MS }))
   expect(await Promise.all(tasks.map(task => task.result()))).toEqual([1, 2])
+})
+
+test('batches - of calls keep to the concurrency, and can call their own handler', async () => {
+  await using scene = await hubScene()
+  const cluster = await scene.connect()
+  const [seen, gate] = [[], deferred()]
+  const save = async (inputs: number[]) => {
+    seen.push(inputs)
+    await (inputs[0] === 4 ? cluster.call('rows#save', 5) : gate.promise)
+  }
+  const worker = await cluster.queue('rows').work({ save: batched(save, { waitMs: 0 }) })
+  const calls = []
+  let started = 0
+  worker.on('started', () => started++)
+  for (const n of [1, 2, 3]) {
+    calls.push(cluster.call('rows#save', n))
+    await eventually(() => started === n)
+  }
+  gate.resolve()
+  await Promise.all(calls)
+  await cluster.call('rows#save', 4)
+  expect(seen).toEqual([[1], [2, 3], [4], [5]])
 })

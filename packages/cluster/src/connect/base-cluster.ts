@@ -42,6 +42,7 @@ import type { SubmitOptions } from './cluster.ts'
 import { ConnectionShutdown, type ShutdownOptions } from './connection-shutdown.ts'
 import { checkTaskName } from '../base/tasks/task-names.ts'
 import { JobNotFoundError } from '../jobs/result-reader.ts'
+import { awaitCall } from '../run/thread/batch-waits.ts'
 
 const SUBMIT_RULES: Rules<SubmitOptions> = {
   ...JOB_RULES,
@@ -113,7 +114,7 @@ export abstract class BaseCluster<Tasks> {
   ): Promise<TaskOutput<Tasks, Name, Encoding>> {
     this.assertOpen()
     const { durable, ...request } = resolveCall(task, input, options, this.#queues.source.route.outageMs)
-    if (!durable) return (await this.callNode(request)) as TaskOutput<Tasks, Name, Encoding>
+    if (!durable) return (await awaitCall(this.callNode(request))) as TaskOutput<Tasks, Name, Encoding>
     return this.#durableCalls.call(request, (attempts, signal) =>
       this.submit<Name, Encoding>(task, [decodeValue(request.input) as TaskInput<Tasks, Name>], {
         attempts,

@@ -13,6 +13,9 @@ export const INTERRUPTED: Ending = {
   }),
 }
 
+/** A thread's word that an aborted attempt has only waited for its batch. The leader gets `RETURNED`. */
+export const UNSTARTED: Ending = { end: 'returned', json: '"unstarted"' }
+
 export function mayBeginAgain({ spec, input }: Pick<Attempt, 'spec' | 'input'>): boolean {
   if (spec.isAtMostOnce !== true) return true
   return spec.queue !== undefined && decodeQueuedInput(input).extras?.mayBeLost === true

@@ -4,7 +4,7 @@ import { holdsOthers } from '../base/tasks/retry-later.ts'
 import { endOfAborted, interruptionOf, type AbortReason } from '../base/tasks/task-abort.ts'
 import { AttemptQueue } from './attempt-queue.ts'
 import { blame } from './blame.ts'
-import { INTERRUPTED, mayBeginAgain } from './interruptions.ts'
+import { INTERRUPTED, mayBeginAgain, UNSTARTED } from './interruptions.ts'
 import { LANES } from './run-events.ts'
 import type {
   Attempt,
@@ -221,7 +221,9 @@ export class RunMachine implements Machine<RunEvent, RunEffect> {
       this.#averageRunMs += (runMs - this.#averageRunMs) * AVERAGE_WEIGHT
       // The run time includes the time that neighbours have blocked the thread. Only a node's own thread can deduct that.
       const isOverdue = runMs > timeoutMs && (!thread.isShared || thread.isBorrowed)
-      const { end, json } = abortedEndOf(run) ?? (isOverdue ? endOfAborted('timeout', timeoutMs) : outcome)
+      const isUnstarted = outcome.end === UNSTARTED.end && outcome.json === UNSTARTED.json
+      const forced = isUnstarted ? RETURNED : abortedEndOf(run)
+      const { end, json } = forced ?? (isOverdue ? endOfAborted('timeout', timeoutMs) : outcome)
       ended.push({ attempt, end, json, runMs })
     }
     if (ended.length > 0) this.#effects.push({ type: 'ended', place: thread.place, outcomes: ended })

@@ -251,7 +251,7 @@ export class TaskRunner {
       logger.log('warn', 'a thread is still loading the task modules', { modules: data.modules.join(', ') })
     const slow: Timer = platform.clock.setTimer(SLOW_LOAD_MS, warn, { unref: true })
     const print = this.#options.taskOutput === 'log' ? printToLog(logger) : printUnchanged
-    const options = { program, data, maxTaskHeapMb, print }
+    const options = { program, data, maxTaskHeapMb, print, clock: platform.clock }
     this.#threads.set(thread, new ThreadHandle(options, this.#handlerOf(thread, slow)))
   }
 

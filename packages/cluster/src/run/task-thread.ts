@@ -1,7 +1,8 @@
 // The body of a task thread. It loads the user's modules, and then runs the attempts that its node gives it.
 
 import { parentPort, workerData } from 'node:worker_threads'
-import type { ThreadCommand, ThreadData, ThreadMessage } from './thread-messages.ts'
+import { RelayedClock } from './clock-relay.ts'
+import type { ClockNews, HoldRequest, ThreadCommand, ThreadData, ThreadMessage } from './thread-messages.ts'
 import { AttemptHost } from './thread/attempt-host.ts'
 import { LoadedTasks } from './thread/load-tasks.ts'
 import { captureThread, catchCrashes } from './thread/own-thread.ts'
@@ -9,16 +10,19 @@ import { ThreadResources } from './thread/resources.ts'
 
 const port = parentPort!
 const data = workerData as ThreadData
-const send = (message: ThreadMessage): void => port.postMessage(message)
+const send = (message: ThreadMessage | HoldRequest): void => port.postMessage(message)
 
 const tasks = new LoadedTasks()
-const host = new AttemptHost({ ...data, tasks, send, resources: new ThreadResources() })
+const clock = data.hasTestClock ? new RelayedClock(send) : undefined
+const host = new AttemptHost({ ...data, tasks, send, clock, resources: new ThreadResources() })
 captureThread(data, host.output, send)
 const loaded = await tasks.load(data)
 if (loaded.type === 'loaded') {
   if (data.isShared) host.showHolders()
   catchCrashes(host.output, send)
   // An earlier listener would keep the thread alive while a top-level await never settles.
-  port.on('message', (command: ThreadCommand) => host.perform(command))
+  port.on('message', (command: ThreadCommand | ClockNews) =>
+    command.type === 'clock' ? clock?.onNews(command) : host.perform(command),
+  )
 }
 send(loaded)

@@ -1,6 +1,8 @@
 import type { Worker } from 'node:worker_threads'
-import { codeOf, deferred, messageOf, nodeClock, shippedFile } from '@conclave/core'
+import { codeOf, deferred, messageOf, nodeClock, shippedFile, type Clock } from '@conclave/core'
 import { describeThrown, failureOf, type TaskError } from '../base/tasks/task-error.ts'
+import { isTestClock } from '../base/tasks/test-clock.ts'
+import { ClockRelay } from './clock-relay.ts'
 import { startThread } from './heap-limit.ts'
 import { HostChannel } from './host-channel.ts'
 import { preloadsWithoutTsx } from './preloads.ts'
@@ -8,7 +10,7 @@ import type { Printer } from './printer.ts'
 import type { Attempt, Crash, ThreadNews, ThreadOutcome } from './run-events.ts'
 import { TaskModuleError } from './task-module-error.ts'
 import { ThreadMemory } from './thread-memory.ts'
-import type { ThreadCommand, ThreadData, ThreadMessage } from './thread-messages.ts'
+import type { HoldRequest, ThreadCommand, ThreadData, ThreadMessage } from './thread-messages.ts'
 
 /**
  * A terminated thread runs no more JavaScript, but it exits only when a blocking call returns. After this time, the node goes
@@ -47,6 +49,7 @@ export interface ThreadHandleOptions {
   readonly data: Omit<ThreadData, 'memory'>
   readonly maxTaskHeapMb: number | undefined
   readonly print: Printer
+  readonly clock?: Clock
 }
 
 export interface ThreadHandler {
@@ -82,6 +85,7 @@ export class ThreadHandle implements RunningThread {
   readonly #worker: Worker
   readonly #hasClosed = deferred<void>()
   readonly #channel = new HostChannel(this.memory, command => this.send(command))
+  readonly #clockRelay: ClockRelay | undefined
   #isLoaded = false
   #hasResources = false
   #isEnding = false
@@ -92,7 +96,10 @@ export class ThreadHandle implements RunningThread {
   constructor(options: ThreadHandleOptions, handler: ThreadHandler) {
     this.#options = options
     this.#handler = handler
-    const workerData: ThreadData = { ...options.data, memory: this.memory.shared }
+    const { clock = nodeClock } = options
+    const hasTestClock = isTestClock(clock)
+    if (hasTestClock) this.#clockRelay = new ClockRelay(clock, news => this.#worker.postMessage(news))
+    const workerData: ThreadData = { ...options.data, hasTestClock, memory: this.memory.shared }
     const execArgv =
       workerData.record !== undefined && options.program.protocol !== 'file:'
         ? preloadsWithoutTsx(process.execArgv)
@@ -102,7 +109,7 @@ export class ThreadHandle implements RunningThread {
       { workerData, stdin: false, ...(execArgv && { execArgv }) },
       options.maxTaskHeapMb,
     )
-      .on('message', (message: ThreadMessage) => this.#onMessage(message))
+      .on('message', (message: ThreadMessage | HoldRequest) => this.#onMessage(message))
       .on('error', error => (this.#cause.error = error))
       .on('exit', code => this.#finish(this.#isEnding ? undefined : this.#crashOf(code)))
   }
@@ -112,6 +119,7 @@ export class ThreadHandle implements RunningThread {
   }
 
   give(attempts: readonly Attempt[]): void {
+    this.#clockRelay?.sendTime()
     this.#channel.give(attempts)
   }
 
@@ -134,7 +142,7 @@ export class ThreadHandle implements RunningThread {
     return isClosed
   }
 
-  #onMessage(message: ThreadMessage): void {
+  #onMessage(message: ThreadMessage | HoldRequest): void {
     if (message.type === 'output') this.#print(message)
     if (this.#hasEnded) return
     switch (message.type) {
@@ -143,6 +151,8 @@ export class ThreadHandle implements RunningThread {
       case 'steps':
         this.#handler.onReport(message)
         return this.look(false)
+      case 'hold':
+        return this.#clockRelay?.onRequest(message)
       case 'opening':
         this.#hasResources = true
         return this.#handler.onReport(message)
@@ -174,6 +184,7 @@ export class ThreadHandle implements RunningThread {
     if (this.#hasEnded) return
     this.look(false)
     this.#hasEnded = true
+    this.#clockRelay?.close()
     this.#hasClosed.resolve()
     this.#handler.onEnded(crash)
   }

@@ -26,6 +26,7 @@ export interface ThreadData {
   readonly valuesFolder: string | undefined
   /** With the id of an attempt, it marks the programs that the attempt starts. */
   readonly programMark: string
+  readonly hasTestClock?: boolean
 }
 
 /** Attempts of one spec, as one array per field. Node.js copies a few arrays between threads much faster than many objects. */
@@ -73,6 +74,20 @@ export interface StopNotice {
   readonly atMs: number
   /** The ids of the backlogs with a limit of concurrency. */
   readonly limited: readonly string[]
+}
+
+/** Starts a timer of `TestClock.holdTasks`. Without `hold`, it cancels the timer. */
+export interface HoldRequest {
+  readonly type: 'hold'
+  readonly number: number
+  readonly hold?: { readonly taskIds: readonly string[]; readonly delayMs: number }
+}
+
+export interface ClockNews {
+  readonly type: 'clock'
+  readonly skippedMs: number
+  /** The number of the `HoldRequest` whose wait has ended. */
+  readonly woken: number | undefined
 }
 
 export type ThreadCommand =

@@ -24,6 +24,8 @@ export interface QueuedExtras {
   readonly mayBeLost?: true | undefined
   /** Earlier attempts and losses have left the task no further attempt. Leaders before 0.6.0 do not send it. */
   readonly isLast?: true | undefined
+  /** The task has been a dead letter. Leaders before 0.7.0 do not send it. */
+  readonly wasDead?: true | undefined
   /** The time from the assignment to the task's deadline. Leaders before 0.7.0 do not send it. */
   readonly expiresInMs?: number | undefined
 }

@@ -38,3 +38,13 @@ export function isSuitable(worker: WorkerLoad, { backlog, unableSinceMs }: Entry
     worker.canRun(backlog.spec) && (!worker.isReserve || nowMs - (unableSinceMs ?? nowMs) >= SELF_AFTER_MS)
   )
 }
+
+/** Whether queued tasks take all slots that this backlog could use. */
+export function isCrowdedOut(spec: BacklogSpec, workers: readonly WorkerLoad[]): boolean {
+  return workers
+    .filter(worker => worker.canRun(spec))
+    .every(
+      ({ idleSlots, inFlight }) =>
+        idleSlots <= 0 && [...inFlight].every(each => each.spec.queue !== undefined),
+    )
+}

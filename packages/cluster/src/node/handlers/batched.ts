@@ -41,11 +41,9 @@ export function batched<Input, Results>(
   checkByRules('batched', options, RULES)
   const terms = { run: run as BatchTerms['run'], size: options.size ?? 100, waitMs: options.waitMs ?? 50 }
   // A worker uses a batcher of its own. This one serves task modules, and handlers that wrap the function.
-  const shared = new Batcher(terms, realClock)
-  const handler = (input: Input, context: TaskContext): Promise<never> =>
-    shared.add(input, context) as Promise<never>
+  const { handler } = new Batcher(terms, realClock)
   TERMS.set(handler, terms)
-  return handler
+  return handler as (input: Input, context: TaskContext) => Promise<never>
 }
 
 /** Returns `undefined` for a handler that is not from `batched`. */

@@ -3,16 +3,25 @@ import { deferred, MAX_TIMER_MS, type Clock, type Timer } from '@conclave/core'
 import { RETURNED } from '../../base/tasks/outcome.ts'
 import { TaskAbortedError } from '../../base/tasks/task-abort.ts'
 import type { TaskContext } from '../../base/tasks/task.ts'
-import { SkippingClock } from '../../queues/leader/records/skipping-clock.ts'
+import { isTestClock, skippedMsOf } from '../../base/tasks/test-clock.ts'
 import { EXPIRED } from '../../queues/model/expired.ts'
+import { INTERRUPTED } from '../../run/interruptions.ts'
+import type { StepTries } from '../../run/steps/replay.ts'
 import type { RunningAttempt } from '../../run/thread/attempt.ts'
-import { currentAttempt, currentBatch, runIsolated } from '../../run/thread/current-attempt.ts'
+import {
+  currentAttempt,
+  currentBatch,
+  currentStepTries,
+  runOutsideTasks,
+} from '../../run/thread/current-attempt.ts'
 import { giveBack, runBatch, type BatchFunction, type Member } from './batch-run.ts'
 
 /** After a batch on a full worker, the next batch waits at most this long for the freed slots to fill. */
 const REFILL_MS = 50
-/** The group of calls. They have slots of their own, so they wait for no turn. */
+/** The group of calls. They have slots of their own, and so turns of their own. */
 const CALLS = Symbol('calls')
+/** The group whose batches have one task each. */
+const ALONE = Symbol('alone')
 
 export interface BatchTerms {
   readonly run: BatchFunction
@@ -35,13 +44,15 @@ interface Group {
 
 /** Collects the attempts of one handler, and decides when each batch starts. Each attempt has a slot of its own. */
 export class Batcher {
+  readonly handler = (input: unknown, context: TaskContext): Promise<unknown> => this.add(input, context)
   readonly #terms: BatchTerms
   /** A batch belongs to none of its tasks, so it must not see their traces or transactions. */
-  readonly #startInOwnScope = runIsolated(undefined, () => AsyncResource.bind(() => this.#startNext()))
+  readonly #startInOwnScope = runOutsideTasks(() => AsyncResource.bind(() => this.#startNext()))
   /** In the order of their turns. */
   readonly #groups = new Map<unknown, Group>()
   /** The batches that have a turn. */
   readonly #running = new Set<readonly Member[]>()
+  readonly #runningCalls = new Set<readonly Member[]>()
   #clock: Clock
   #concurrency = Infinity
   #waiting = 0
@@ -66,25 +77,45 @@ export class Batcher {
   }
 
   add(input: unknown, context: TaskContext): Promise<unknown> {
+    const attempt = currentAttempt()
+    if (attempt === undefined)
+      return this.#enqueue({ input, context, attempt, runAlone: undefined }, undefined)
+    // A batcher that belongs to no worker learns the clock of a test cluster from its tasks.
+    if (this.#waiting === 0) this.#clock = attempt.services.clock
+    // A handler that wraps the batched function may have had an effect already.
+    if (attempt.handler === this.handler && attempt.replay === undefined && !attempt.isAborted)
+      attempt.batchStage ??= 'unstarted'
+    const tries = currentStepTries()
+    const runAlone = (): Promise<unknown> => {
+      attempt.restartClock()
+      return this.#enqueue({ input, context, attempt, runAlone: undefined }, ALONE)
+    }
+    const mayRepeat = (tries ?? attempt).maxAttempts > 1
+    return this.#enqueue(
+      { input, context, attempt, runAlone: mayRepeat ? runAlone : undefined },
+      groupOf(attempt, tries),
+    )
+  }
+
+  #enqueue(
+    { input, context, attempt, runAlone }: Omit<Member, 'result' | 'onAbort'>,
+    key: unknown,
+  ): Promise<unknown> {
     const { signal } = context
     if (signal.aborted) return Promise.reject(signal.reason as Error)
-    const attempt = currentAttempt()
-    // A batcher that belongs to no worker learns the clock of a test cluster from its tasks.
-    if (attempt !== undefined && this.#waiting === 0) this.#clock = attempt.services.clock
-    const key = attempt && groupOf(attempt)
     const group = this.#groups.get(key) ?? { key, waiters: new Set(), dueAtMs: Infinity }
-    const leftMs = attempt?.expiresInMs ?? Infinity
-    // A handler that reaches its batch after the deadline has started in time, and so continues.
-    const expiresInMs = leftMs > 0 ? leftMs : Infinity
-    const waitMs = Math.min(this.#terms.waitMs, (attempt?.spec.timeoutMs ?? Infinity) / 2, expiresInMs / 2)
+    const leftMs = Math.max(attempt?.expiresInMs ?? Infinity, 0)
+    const waitMs = Math.min(this.#terms.waitMs, (attempt?.spec.timeoutMs ?? Infinity) / 2, leftMs / 2)
     const onAbort = (): void => {
       this.#remove(waiter)
       waiter.result.reject(signal.reason)
     }
-    const dueAtMs = attempt !== undefined && key === attempt ? -Infinity : this.#nowMs + waitMs
-    const waiter: Waiter = { input, context, attempt, result: deferred(), onAbort, group, dueAtMs }
-    if (expiresInMs < MAX_TIMER_MS)
-      waiter.expiry = this.#clock.setTimer(expiresInMs, () => this.#refuse(waiter, 'late'))
+    const dueAtMs = key === ALONE ? -Infinity : this.#nowMs + waitMs
+    const waiter: Waiter = { input, context, attempt, runAlone, result: deferred(), onAbort, group, dueAtMs }
+    // A wrapping handler that reaches its batch after the deadline has started in time, and so continues.
+    const canExpire = leftMs > 0 || attempt?.handler === this.handler
+    if (canExpire && leftMs < MAX_TIMER_MS)
+      waiter.expiry = this.#clock.setTimer(leftMs, () => this.#refuse(waiter, 'late'))
     const listener = (): void => waiter.onAbort()
     signal.addEventListener('abort', listener)
     attempt?.pauseClock()
@@ -105,7 +136,7 @@ export class Batcher {
   }
 
   get #nowMs(): number {
-    return this.#clock.nowMs() + (this.#clock instanceof SkippingClock ? this.#clock.skippedMs : 0)
+    return this.#clock.nowMs() + skippedMsOf(this.#clock)
   }
 
   /** A batch may block, so it starts outside of the attempt that has filled it. */
@@ -118,7 +149,7 @@ export class Batcher {
     this.#isPlanned = false
     this.#timer?.cancel()
     const hasTurn = this.#running.size < this.#concurrency
-    const groups = hasTurn ? [...this.#groups.values()] : [this.#groups.get(CALLS) ?? []].flat()
+    const groups = [...this.#groups.values()].filter(group => this.#turnsOf(group).size < this.#concurrency)
     if (groups.length === 0) return
     const full = groups.find(({ waiters }) => waiters.size >= this.size)
     // Tasks of several groups may take all slots, and then none of these groups can fill.
@@ -130,10 +161,9 @@ export class Batcher {
     const next = groups.find(group => group === full || delayOf(group) <= 0)
     if (next !== undefined) return this.#start(next)
     const delayMs = Math.min(Math.ceil(Math.min(...groups.map(delayOf))), MAX_TIMER_MS)
-    this.#timer =
-      this.#clock instanceof SkippingClock
-        ? this.#clock.holdTasks(countQueued(groups), delayMs, () => this.#plan())
-        : this.#clock.setTimer(delayMs, () => this.#plan())
+    this.#timer = isTestClock(this.#clock)
+      ? this.#clock.holdTasks(taskIdsOf(groups), delayMs, () => this.#plan())
+      : this.#clock.setTimer(delayMs, () => this.#plan())
   }
 
   #start(group: Group): void {
@@ -143,18 +173,27 @@ export class Batcher {
       const verdict = attempt?.services.permit.check(attempt, expiry && attempt.expiresInMs) ?? 'start'
       if (verdict === 'wait') return void attempt!.services.permit.renewal().then(() => this.#plan())
       if (verdict !== 'start') this.#refuse(waiter, verdict)
-      else if (members.push(waiter) === this.size) break
+      else if (members.push(waiter) === this.size || group.key === ALONE) break
     }
     if (members.length === 0) return
-    for (const member of members) this.#remove(member)
-    group.dueAtMs = [...group.waiters].reduce((atMs, { dueAtMs }) => Math.min(atMs, dueAtMs), Infinity)
+    for (const member of members) {
+      this.#remove(member)
+      if (member.attempt !== undefined) member.attempt.batchStage = 'started'
+    }
+    if (group.key !== ALONE)
+      group.dueAtMs = [...group.waiters].reduce((atMs, { dueAtMs }) => Math.min(atMs, dueAtMs), Infinity)
     // The rest of the group goes behind the other groups.
     if (this.#groups.delete(group.key)) this.#groups.set(group.key, group)
-    if (group.key !== CALLS) this.#running.add(members)
+    this.#turnsOf(group).add(members)
     runBatch(this.#terms.run, members, () => this.#endTurn(members))
   }
 
+  #turnsOf({ key }: Group): Set<readonly Member[]> {
+    return key === CALLS ? this.#runningCalls : this.#running
+  }
+
   #endTurn(members: readonly Member[]): void {
+    if (this.#runningCalls.delete(members)) return this.#plan()
     const usedSlots = [...this.#running].reduce((sum, { length }) => sum + length, this.#waiting)
     if (!this.#running.delete(members)) return
     if (usedSlots >= this.#concurrency * this.size)
@@ -164,9 +203,11 @@ export class Batcher {
 
   #refuse(waiter: Waiter, verdict: 'stale' | 'late'): void {
     this.#remove(waiter)
+    const { mayRestart, batchStage } = waiter.attempt!
+    const whenStale = mayRestart || batchStage === 'unstarted' ? RETURNED : INTERRUPTED
     giveBack(
       waiter,
-      verdict === 'late' ? { ...RETURNED, json: EXPIRED } : RETURNED,
+      verdict === 'late' ? { ...RETURNED, json: EXPIRED } : whenStale,
       new TaskAbortedError('lost'),
     )
   }
@@ -182,17 +223,18 @@ export class Batcher {
   }
 }
 
-/** Returns the key of the attempt's `Group`. An attempt that is its own key runs alone. */
-function groupOf(attempt: RunningAttempt): unknown {
+/** Returns the key of the attempt's `Group`. */
+function groupOf(attempt: RunningAttempt, tries: StepTries | undefined): unknown {
   const { spec, context } = attempt
   if (spec.lane === 'call') return CALLS
+  const isRetry = (tries?.number ?? context.attempt) > 1 || attempt.extras?.wasDead === true
+  const isLast = tries === undefined ? attempt.isLast : tries.number >= tries.maxAttempts
   // One bad input fails a whole batch, and its tasks retry together. Alone, only that input fails for good.
-  if (context.attempt > 1 && attempt.isLast) return attempt
+  if (isRetry && isLast) return ALONE
   // Any other task may abort its batch, and a task that cannot restart would fail with it.
   return attempt.mayRestart ? undefined : (spec.queue ?? `job ${spec.ownerId}`)
 }
 
-function countQueued(groups: readonly Group[]): number {
-  return groups.flatMap(({ waiters }) => [...waiters]).filter(({ context }) => context.queue !== undefined)
-    .length
+function taskIdsOf(groups: readonly Group[]): string[] {
+  return groups.flatMap(({ waiters }) => [...waiters]).flatMap(({ context }) => context.taskId ?? [])
 }

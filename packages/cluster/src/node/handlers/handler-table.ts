@@ -51,7 +51,7 @@ export class HandlerTable implements HostedHandlers {
     const batcher = new Batcher(terms, clock)
     this.#handlers.set(name!, {
       given: this.functions.get(name!),
-      run: (input, context) => batcher.add(input, context),
+      run: batcher.handler,
     })
     return batcher
   }

@@ -185,7 +185,8 @@ export class HandlerWorker implements QueueWorker {
   async stop(timeoutMs: number): Promise<void> {
     const { node, name, onClosed } = this.#options
     this.#forgetWork?.()
-    this.#batcher?.hurry()
+    // Without a grace period, a new batch would be aborted at once.
+    if (timeoutMs > 0) this.#batcher?.hurry()
     // Another worker may have the name of a closed pool by now.
     if (this.#port === undefined) return this.#closing
     // A node that has failed has no pools left.

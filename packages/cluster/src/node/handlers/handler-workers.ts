@@ -4,6 +4,7 @@ import type { ClosingSteps } from '../../connect/base-cluster.ts'
 import type { ResolvedConnection } from '../../connect/options.ts'
 import { warnOfUnused } from '../../connect/unused-options.ts'
 import { checkRuntime } from '../../base/link/runtime.ts'
+import { runOutsideTasks } from '../../run/thread/current-attempt.ts'
 import { ThreadResources } from '../../run/thread/resources.ts'
 import type { CloseWorkerOptions, QueueWorker, WorkOptions } from '../../base/tasks/queue-worker.ts'
 import { summaryOf } from '../../base/tasks/task-error.ts'
@@ -46,7 +47,11 @@ export class HandlerWorkers {
     return this.#node !== undefined || this.#isClosed
   }
 
-  async work(queue: string, given: unknown, options: WorkOptions): Promise<QueueWorker> {
+  work(queue: string, given: unknown, options: WorkOptions): Promise<QueueWorker> {
+    return runOutsideTasks(() => this.#work(queue, given, options))
+  }
+
+  async #work(queue: string, given: unknown, options: WorkOptions): Promise<QueueWorker> {
     if (!isHubUrl(this.#connection.connect)) checkRuntime()
     const handlers = new HandlerTable(queue, given)
     const work = resolveWork(options)

@@ -1,6 +1,7 @@
 import { isRecord, sleep, withFields, type Clock, type Endpoint, type Network } from '@conclave/core'
 import type { ServiceInstance } from '@conclave/discovery'
 import type { DeathWatch } from '../../base/death/death-watch.ts'
+import { isCrowdedOut } from '../../dispatch/assignment/suitability.ts'
 import { ModuleClaimWriter } from '../../dispatch/module-claim-writer.ts'
 import { Dispatcher } from '../../dispatch/dispatcher.ts'
 import { isEquippedFor } from '../../dispatch/slot-demand.ts'
@@ -108,6 +109,7 @@ export class Leader {
         stopped: attempt => dispatcher.aborts.stopped(attempt),
         foresee: (backlogId, tickets) => dispatcher.foresee(backlogId, tickets),
         hasWorkerFor: spec => dispatcher.holdings.workers.some(worker => isEquippedFor(worker, spec)),
+        isCrowdedOut: spec => isCrowdedOut(spec, dispatcher.holdings.workers),
         stalls: () =>
           new Map(dispatcher.inspect('ready').backlogs.map(({ backlogId, stalled }) => [backlogId, stalled])),
         tellAttempt: ({ workerId, backlogId, ticket, entries }) =>

@@ -1,5 +1,6 @@
 import { warnOnce } from '@conclave/core'
 import type { TaskPlacing } from '../../base/tasks/step-request.ts'
+import { skippedMsOf } from '../../base/tasks/test-clock.ts'
 import type { QueueSource } from './leader-connection.ts'
 
 export type WarningPorts = Pick<QueueSource, 'platform' | 'logger'>
@@ -11,7 +12,7 @@ export function warnOfLateStart(
   { atMs, delayMs, expiresAtMs = Infinity, expiresInMs = Infinity }: TaskPlacing,
 ): void {
   if (atMs === undefined && !delayMs) return
-  const nowMs = platform.clock.wallMs()
+  const nowMs = platform.clock.wallMs() + skippedMsOf(platform.clock)
   if ((atMs ?? nowMs + delayMs!) < Math.min(expiresAtMs, nowMs + expiresInMs)) return
   warnOnce(
     `a task '${task}' of the queue '${queue}' is set to start after its deadline, so it will expire without running`,

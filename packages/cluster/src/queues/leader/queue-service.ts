@@ -52,6 +52,8 @@ export interface QueueDispatch {
   /** Why no node can run the tasks of each backlog. */
   stalls(): ReadonlyMap<string, string | undefined>
   readonly hasWorkerFor: (spec: BacklogSpec) => boolean
+  /** See `BatchWaits`. */
+  readonly isCrowdedOut: (spec: BacklogSpec) => boolean
   holderOf(backlogId: string, ticket: Ticket): Holder | undefined
   /** Whether the leader has yet to read the registry. `Reservations.update` follows. */
   isFindingWorkers(): boolean
@@ -171,7 +173,7 @@ export class QueueService {
     })
     if (clock instanceof SkippingClock)
       clock.attach({
-        outlook: heldCount => machine.outlook(stalls(), heldCount),
+        outlook: count => machine.outlook(stalls(), { count, isCrowdedOut: dispatch.isCrowdedOut }),
         skip: ms => this.skip(ms),
         signal,
       })

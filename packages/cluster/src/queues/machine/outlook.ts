@@ -1,3 +1,4 @@
+import type { BacklogSpec } from '../../dispatch/backlog.ts'
 import type { KindEntry } from '../ledger/catalogue/catalogue.ts'
 import type { Row } from '../ledger/structures/columns.ts'
 import { Phase } from '../ready/ready-tasks.ts'
@@ -18,13 +19,19 @@ export interface QueueOutlook {
   readonly dueInMs: number
 }
 
-/** `heldCount` tasks wait for their batches to fill, which takes only time. */
+/** The tasks that wait for their batches to fill, which takes only time. */
+export interface BatchWaits {
+  readonly count: number
+  /** Whether queued tasks take all slots that this backlog could use. */
+  isCrowdedOut(spec: BacklogSpec): boolean
+}
+
 export function outlookOf(
   state: QueueState,
   shelving: Shelving,
   backlogs: ReadonlyMap<KindEntry, KindBacklog>,
   stalls: ReadonlyMap<string, string | undefined>,
-  heldCount: number,
+  waits: BatchWaits | undefined,
 ): QueueOutlook {
   const { ready, log, ports } = state
   const { tracks, timers, turns } = ready
@@ -33,10 +40,14 @@ export function outlookOf(
   let stall: string | undefined
   let isLimited = false
   const assignedOf = (phases: Int32Array): number => phases[Phase.held]! + phases[Phase.running]!
+  const heldCount = waits?.count ?? 0
+  // Prefetched tasks count as work until the leader recalls them, because they may have finished.
   const isWorking = [...tracks.values()].reduce((sum, { phases }) => sum + assignedOf(phases), 0) > heldCount
   for (const [entry, { phases }] of tracks) {
-    const canStart = backlogs.get(entry)!.readyCount() > 0
-    const reason = canStart ? stalls.get(entry.id) : undefined
+    const backlog = backlogs.get(entry)!
+    const isReady = backlog.readyCount() > 0
+    const canStart = isReady && !(heldCount > 0 && waits!.isCrowdedOut(backlog.spec))
+    const reason = isReady ? stalls.get(entry.id) : undefined
     if ((isWorking && assignedOf(phases) > 0) || (canStart && reason === undefined))
       activity ??= `the task '${entry.kind.task}' in the queue '${entry.kind.queue}'`
     stall ??= reason

@@ -53,7 +53,7 @@ import { settleDue } from '../rules/journals/journal-news.ts'
 import { HeldTasks } from './held-tasks.ts'
 import { KindBacklog } from './kind-backlog.ts'
 import { couldForgetQueues, forgetUnusedKinds } from '../rules/tasks/kinds.ts'
-import { outlookOf, type QueueOutlook } from './outlook.ts'
+import { outlookOf, type BatchWaits, type QueueOutlook } from './outlook.ts'
 import { needsOf } from './needs.ts'
 import { newQueueState, type KindRegistry, type QueuePorts, type QueueState } from '../state/queue-state.ts'
 import { Reach } from '../rules/cold/reach.ts'
@@ -416,8 +416,8 @@ export class QueueMachine {
   }
 
   /** `stalls` tells why no node can run the tasks of each backlog. */
-  outlook(stalls: ReadonlyMap<string, string | undefined>, heldCount: number = 0): QueueOutlook {
-    return outlookOf(this.#state, this.shelving, this.#backlogs, stalls, heldCount)
+  outlook(stalls: ReadonlyMap<string, string | undefined>, waits?: BatchWaits): QueueOutlook {
+    return outlookOf(this.#state, this.shelving, this.#backlogs, stalls, waits)
   }
 
   /** See `RunningAttempts.limitedAborts`. */

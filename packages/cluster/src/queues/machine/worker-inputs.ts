@@ -28,7 +28,7 @@ export function inputsOf(state: AdmissionState, tickets: readonly Ticket[]): Wor
         plain = { addedAtMs, maxAttempts, text: plainExtrasOf(addedAtMs, maxAttempts) }
       return `${taskId}\t${input}${plain.text}`
     }
-    const { trace, journal, parentId, key, dedupKey, debounceKey, ownId, restarts, epoch } =
+    const { trace, journal, parentId, key, dedupKey, debounceKey, ownId, restarts, epoch, history } =
       tasks.details[row] ?? {}
     const inlineBytes = parentId === undefined ? undefined : inlineBytesForChild(state, row, parentId)
     const deadlineMs = tasks.deadlineOf(row)
@@ -48,6 +48,7 @@ export function inputsOf(state: AdmissionState, tickets: readonly Ticket[]): Wor
       keepsLog,
       mayBeLost: (tasks.details[row]?.maxLosses ?? 0) > 0 || undefined,
       isLast: !mayRunAgain(tasks.optionsOf(row), tasks.details[row]) || undefined,
+      wasDead: history?.notes.some(note => note.type === 'action' && note.action === 'retry') || undefined,
       expiresInMs: deadlineMs === Infinity ? undefined : Math.ceil(deadlineMs - state.ports.now()),
     }
     return encodeQueuedInput({ taskId, input, extras })

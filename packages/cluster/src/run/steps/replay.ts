@@ -25,7 +25,15 @@ import { decodeReference, isLarge } from '../../storage/values/value-reference.t
 import { hasLimits, LimitedRuns, type StepRun } from './limited-runs.ts'
 import type { ChildCall, JobCall, ReplayEvent, StepCall } from './replay-events.ts'
 import { ReplayMachine } from './replay-machine.ts'
-import { childCall, eventCall, jobCall, restartCall, sleepCall, stepCall } from './step-calls.ts'
+import {
+  childCall,
+  eventCall,
+  jobCall,
+  restartCall,
+  sleepCall,
+  stepAttemptsOf,
+  stepCall,
+} from './step-calls.ts'
 import { WatchedPromise } from './watched-promise.ts'
 
 /** Runs a step, submits a job, or prepares a child. */
@@ -36,6 +44,12 @@ interface OpenCall {
   readonly resolve: (value: unknown) => void
   readonly reject: (error: unknown) => void
   readonly run: Run | undefined
+}
+
+/** The count of a step that has `attempts` of its own. */
+export interface StepTries {
+  readonly number: number
+  readonly maxAttempts: number
 }
 
 /** What `map` needs. */
@@ -76,7 +90,7 @@ export interface ReplayPorts {
   /** Whether the node's session and its leader let this attempt begin a step. After a promise, ask again. Default: always. */
   mayRun?(): boolean | Promise<void>
   /** Calls `run`. In all code that `run` starts, `currentStep` returns the name. */
-  runStep(name: string, run: () => unknown): unknown
+  runStep(name: string, run: () => unknown, tries?: StepTries): unknown
   currentStep(): string | undefined
 }
 
@@ -263,8 +277,10 @@ export class Replay {
     // A released program may pass a function with an optional parameter, so only a step with limits gets an argument.
     const limited = (): unknown =>
       (this.#runs ??= new LimitedRuns(this.#ports)).run(run, { name, attempt, timeoutMs: options?.timeoutMs })
+    const maxAttempts = stepAttemptsOf(options)
+    const tries = maxAttempts === undefined ? undefined : { number: attempt, maxAttempts }
     try {
-      const result = this.#ports.runStep(name, hasLimits(options) ? limited : (run as () => unknown))
+      const result = this.#ports.runStep(name, hasLimits(options) ? limited : (run as () => unknown), tries)
       Promise.resolve(result).then(succeed, fail)
     } catch (error) {
       fail(error)

@@ -65,8 +65,13 @@ export function stepCall(name: string, run: unknown, options: StepOptions | unde
     ),
     STEP_RULES,
   )
-  const { backoff, attempts = backoff && DEFAULT_STEP_ATTEMPTS } = options
-  return { kind: 'step', name, attempts, backoff: backoff && { ...backoff } }
+  const { backoff } = options
+  return { kind: 'step', name, attempts: stepAttemptsOf(options), backoff: backoff && { ...backoff } }
+}
+
+/** Returns `undefined` if the task's attempts repeat the step. */
+export function stepAttemptsOf(options: StepOptions | undefined): number | undefined {
+  return options?.attempts ?? (options?.backoff && DEFAULT_STEP_ATTEMPTS)
 }
 
 export function childCall(

@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { onNextTurn, realClock, YoungMap, type Clock } from '@conclave/core'
 import { isLogWanted } from '../../base/tasks/attempt-log.ts'
 import { stampOf } from '../../base/tasks/job-stamp.ts'
@@ -36,7 +37,7 @@ export interface HostOptions extends Pick<ThreadData, 'workerId' | 'isShared' | 
   /** Runs inside the middleware that the thread's modules have defined. */
   readonly middleware?: readonly TaskMiddleware[]
   /** See `ContextServices.clock`. */
-  readonly clock?: Clock
+  readonly clock?: Clock | undefined
   readonly observer?: AttemptObserver
   readonly claim?: StartGate | undefined
 }
@@ -105,7 +106,7 @@ export class AttemptHost {
       wakeNode: () => this.#wakeNodeSoon(),
       end: (attempt, ending) => this.#end(attempt, ending),
       nameOf: task => tasks.nameOf(task),
-      runStep: (attempt, step, run) => runIsolated({ attempt, step }, run),
+      runStep: (attempt, step, run, tries) => runIsolated({ attempt, step, tries }, run),
       currentStep,
     })
     this.#waits = new AttemptWaits(waits => send({ type: 'waits', waits }))
@@ -113,6 +114,7 @@ export class AttemptHost {
       output: this.output,
       permit: this.#permit,
       clock: data.clock ?? realClock,
+      runInHostContext: AsyncLocalStorage.snapshot(),
       send,
       steps,
       waits: this.#waits,
@@ -159,7 +161,7 @@ export class AttemptHost {
       case 'deadlock':
         return this.#waits.fail(command.id, command.reason)
       case 'abort':
-        return this.#abort(command.id, command.reason)
+        return this.#onAbort(command.id, command.reason)
       case 'close':
         this.#isClosed = true
         return void this.#resources.close().then(errors => this.#send({ type: 'closed', errors }))
@@ -251,6 +253,7 @@ export class AttemptHost {
       const task = tasks.find(handlers?.nameIn(attempt.spec) ?? attempt.spec.task)
       const decoded = decodeValue(input)
       attempt.isCalled = true
+      attempt.handler = task.unbound ?? task
       attempt.calledWith = decoded
       observer?.onCalled(attempt)
       if (attempt.spec.isPaced) this.#send({ type: 'calling', id: attempt.id })
@@ -336,6 +339,13 @@ export class AttemptHost {
     attempt.isStopped = true
     this.#send({ type: 'stopped', id: attempt.id })
     this.#abort(attempt.id, 'cutOff')
+  }
+
+  /** A leaving node aborts all attempts, each in its own message. No batch may start between these messages. */
+  #onAbort(id: number, reason: AbortReason): void {
+    if (reason !== 'leaving') this.#abort(id, reason)
+    else if (this.#waiting.get(id)?.isAborted === false)
+      for (const each of this.running) this.#abort(each.id, reason)
   }
 
   #abort(id: number, reason: AbortReason): void {

@@ -2,21 +2,17 @@ import { realClock } from '@conclave/core'
 import { addWaitHook, type WaitHook, type WaitTarget } from '../../base/tasks/task-wait.ts'
 import type { AttemptWait } from '../thread-messages.ts'
 import type { OpenWait, RunningAttempt } from './attempt.ts'
+import { beginBatchWait } from './batch-waits.ts'
 import { currentAttempt, currentBatch } from './current-attempt.ts'
 
 /** A shorter wait costs no message. */
 const REPORT_MS = 5
 /** The leader learns only the oldest waits of an attempt. The others follow as those end. */
 const MAX_TARGETS = 64
-/** A batch that waits this long for other tasks gives up its turn, because they may be in the next batch. */
-const YIELD_AFTER_MS = 1_000
 
 const onWait: WaitHook = (target, onDeadlock) => {
   const batch = currentBatch()
-  if (batch !== undefined) {
-    const timer = realClock.setTimer(YIELD_AFTER_MS, batch.yieldTurn)
-    return () => timer.cancel()
-  }
+  if (batch !== undefined) return beginBatchWait(batch)
   const attempt = currentAttempt()
   // A call holds no slot that a job or a queue needs.
   if (attempt?.isRunning !== true || attempt.spec.lane === 'call') return undefined

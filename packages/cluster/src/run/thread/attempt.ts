@@ -9,7 +9,7 @@ import { abortErrorOf, endOfAborted, type AbortReason } from '../../base/tasks/t
 import type { StepFunctions } from '../../base/tasks/step-functions.ts'
 import type { WaitTarget } from '../../base/tasks/task-wait.ts'
 import type { TaskContext } from '../../base/tasks/task.ts'
-import { INTERRUPTED, mayBeginAgain } from '../interruptions.ts'
+import { INTERRUPTED, mayBeginAgain, UNSTARTED } from '../interruptions.ts'
 import { elapsedMs } from '../../base/link/moment.ts'
 import { processMoment, type ThreadPermit } from '../permit/thread-permit.ts'
 import type { AttemptSpec, ThreadOutcome } from '../run-events.ts'
@@ -36,6 +36,8 @@ export interface ContextServices {
   readonly permit: ThreadPermit
   /** For the waits of batches. */
   readonly clock: Clock
+  /** Runs a function in the async context that all attempts of the host inherit. */
+  readonly runInHostContext: <T>(run: () => T) => T
   readonly send: (message: ThreadMessage) => void
   readonly steps: {
     functionOf<Name extends keyof StepFunctions>(attempt: RunningAttempt, name: Name): StepFunctions[Name]
@@ -62,6 +64,10 @@ export class RunningAttempt {
   /** Present while something traces the tasks of queues. */
   readonly diagnostics: AttemptDiagnostics | undefined
   isCalled = false
+  /** The task's function, without middleware. */
+  handler: unknown = undefined
+  /** `unstarted`: the attempt waits for its first batch, and only middleware has seen the task. */
+  batchStage: 'unstarted' | 'started' | undefined = undefined
   calledWith: unknown = undefined
   /** What the task has returned or thrown. */
   settledWith: unknown = undefined
@@ -152,11 +158,12 @@ export class RunningAttempt {
 
   /** Whether the leader would plan no further attempt after a failure. */
   get isLast(): boolean {
-    if (this.spec.lane === 'call') return true
-    return (
-      (this.hasProgress ? 1 : this.context.attempt) >=
-      (this.extras?.maxAttempts ?? this.spec.attempts ?? Infinity)
-    )
+    return (this.hasProgress ? 1 : this.context.attempt) >= this.maxAttempts
+  }
+
+  /** A call that throws is never retried. */
+  get maxAttempts(): number {
+    return this.spec.lane === 'call' ? 1 : (this.extras?.maxAttempts ?? this.spec.attempts ?? Infinity)
   }
 
   get origin(): Origin {
@@ -201,10 +208,14 @@ export class RunningAttempt {
 
   /** Whether the worker has had to stop an attempt that must not begin again. */
   get failsByAbort(): boolean {
-    return (this.#aborted === 'leaving' || this.#aborted === 'cutOff') && !this.mayRestart
+    return this.#isInterrupted && !this.mayRestart && this.batchStage !== 'unstarted'
   }
 
-  /** The wait for resources is no part of the run time. */
+  get #isInterrupted(): boolean {
+    return this.#aborted === 'leaving' || this.#aborted === 'cutOff'
+  }
+
+  /** The wait for resources is no part of the run time. Neither is a batch that was split up. */
   restartClock(): void {
     this.#startedAtMs = realClock.nowMs()
   }
@@ -228,6 +239,7 @@ export class RunningAttempt {
 
   abort(reason: AbortReason): void {
     this.#aborted ??= reason
+    if (this.#isInterrupted && this.batchStage === 'unstarted') this.forcedEnding ??= UNSTARTED
     this.#controller?.abort(abortErrorOf(this.#aborted, this.spec.timeoutMs))
     // The task may never end, and what it returns does not count.
     this.#diagnose(

@@ -1,15 +1,17 @@
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
 import { CONCLAVE_VERSION } from '../../base/members/version.ts'
+import type { StepTries } from '../steps/replay.ts'
 import type { RunningAttempt } from './attempt.ts'
 
 /** The code of a step's function. */
 interface StepScope {
   readonly attempt: RunningAttempt
   readonly step: string
+  readonly tries: StepTries | undefined
 }
 
 /** The code of a batch, which belongs to no single attempt. */
-interface BatchScope {
+export interface BatchScope {
   readonly attempt?: undefined
   readonly batch: readonly RunningAttempt[]
   /** Lets the next batch start, because this batch may be waiting for its tasks. */
@@ -29,6 +31,12 @@ const attemptScope = (globals[STORAGE] ??= new AsyncLocalStorage<Scope>())
 export function runIsolated<T>(scope: Scope, run: () => T): T {
   // The scope comes first, because `HolderDisplay` reads it when the resource is entered.
   return attemptScope.run(scope, () => new AsyncResource('ConclaveTask').runInAsyncScope(run))
+}
+
+/** Leaves the async context of a calling task, so that a worker or a batcher that it creates cannot pass that context on. */
+export function runOutsideTasks<T>(run: () => T): T {
+  const [attempt] = currentAttempts()
+  return attempt === undefined ? run() : attempt.services.runInHostContext(run)
 }
 
 export function currentBatch(): BatchScope | undefined {
@@ -51,4 +59,8 @@ export function currentAttempts(): readonly RunningAttempt[] {
 /** Returns the name of the step whose function runs. */
 export function currentStep(): string | undefined {
   return (attemptScope.getStore() as Partial<StepScope> | undefined)?.step
+}
+
+export function currentStepTries(): StepTries | undefined {
+  return (attemptScope.getStore() as Partial<StepScope> | undefined)?.tries
 }

@@ -59,7 +59,7 @@ export class LoadedTasks {
   }
 
   /** Throws unless the name means exactly one task. */
-  find(name: string): AnyTask {
+  find(name: string): AnyTask & { readonly unbound?: AnyTask } {
     const known = this.#found.get(name)
     if (known !== undefined) return known
     const found = this.#tasks.filter(task => isTaskNamed(task.name, name))
@@ -73,7 +73,7 @@ export class LoadedTasks {
         names.length > 1 ? `write ${names.join(' or ')}` : 'two modules have this name, so rename one'
       throw new UnrecoverableError(`'${name}' is ambiguous: ${cure}`)
     }
-    const task = first.run.bind(first.owner)
+    const task = Object.assign(first.run.bind(first.owner), { unbound: first.run })
     this.#found.set(name, task)
     return task
   }

@@ -6,7 +6,7 @@ import type { StepFunctions } from '../../base/tasks/step-functions.ts'
 import { encodingOf } from '../../base/tasks/value-encoding.ts'
 import { resultOwnerOf } from '../../storage/values/queued-owner.ts'
 import type { ThreadValues } from '../../storage/values/thread-values.ts'
-import { Replay, type JobPorts, type ReplayPorts } from '../steps/replay.ts'
+import { Replay, type JobPorts, type ReplayPorts, type StepTries } from '../steps/replay.ts'
 import type { StepMail, ThreadMessage } from '../thread-messages.ts'
 import type { RunningAttempt } from './attempt.ts'
 import type { ThreadPermit } from '../permit/thread-permit.ts'
@@ -19,7 +19,7 @@ export interface StepHostPorts extends Pick<ReplayPorts, 'nameOf' | 'currentStep
   wakeNode(): void
   end(attempt: RunningAttempt, ending: Ending): void
   jobsOf(attempt: RunningAttempt): JobPorts
-  runStep(attempt: RunningAttempt, name: string, run: () => unknown): unknown
+  runStep(attempt: RunningAttempt, name: string, run: () => unknown, tries?: StepTries): unknown
 }
 
 /** Serves the attempts of a thread that use steps. They share each turn of the event loop. */
@@ -96,7 +96,7 @@ export class StepHost {
       abortReason: () => attempt.signal.reason,
       mayRun: () => permit.checkStep(attempt, replay),
       onCaughtUp: () => attempt.endReplay(),
-      runStep: (name, run) => this.#ports.runStep(attempt, name, run),
+      runStep: (name, run, tries) => this.#ports.runStep(attempt, name, run, tries),
       requestTurn: () => {
         this.#turning.push(replay)
         this.#planTurn()

@@ -2,6 +2,7 @@
 
 import { sleep } from '@conclave/core'
 import { expect, test } from 'vitest'
+import { UnrecoverableError } from '../../../src/base/tasks/unrecoverable-error.ts'
 import { batched } from '../../../src/node/handlers/batched.ts'
 import { withHub } from '../../support/pauses/hub/hub-world.ts'
 
@@ -108,4 +109,92 @@ test('batches - can wait for a task of the next batch', () =>
       batched(async ([n]) => [n === 0 ? 'inner' : await (await queue.add('save', 0)).result()]),
     )
     expect(await (await queue.add('save', 1)).result()).toBe('inner')
+  }))
+
+test.for([
+  ['returns a single attempt that has only waited', save => save, 'done'],
+  [
+    'never repeats the single attempt of a wrapping handler',
+    save => (n, context) => save(n, context),
+    'WorkerLostError',
+  ],
+])('batches - a forced close %s', ([, wrap, end]) =>
+  story(async ({ world, queue }) => {
+    const worker = await queue.work(wrap(batched(() => new Error('started'), { waitMs: 60_000 })))
+    const failed = []
+    worker.on('failed', ({ error }) => failed.push(error.name))
+    const tasks = await queue.addMany(rows(1, { attempts: 1 }))
+    await world.sleep(1_000)
+    await worker.close({ timeoutMs: 0 })
+    await queue.work(() => {})
+    expect([await endsOf(tasks), failed]).toEqual([[end], end === 'done' ? [] : [end]])
+  }),
+)
+
+test.for([
+  [900, 'done', 1],
+  [1_100, 'TaskExpiredError', 0],
+])('batches - keep the deadline behind a middleware of %i ms', ([ms, end, count]) =>
+  story(async ({ world, queue }) => {
+    let calls = 0
+    const middleware = async (_input, _context, next) => (await world.sleep(ms), next())
+    await queue.work(
+      batched(() => void calls++, { waitMs: 5_000 }),
+      { middleware },
+    )
+    expect([await endsOf(await queue.addMany(rows(1, { expiresInMs: 1_000 }))), calls]).toEqual([
+      [end],
+      count,
+    ])
+  }),
+)
+
+/** Fails each batch that has the row 1. */
+function picky(error: Error) {
+  const sizes = []
+  const save = batched(inputs => {
+    sizes.push(inputs.length)
+    if (inputs.includes(1)) throw error
+  })
+  return { save, sizes }
+}
+
+test.for([new RangeError('bad'), new UnrecoverableError('bad')])(
+  'batches - single attempts run once, and alone after retryDead: $name',
+  error =>
+    story(async ({ queue }) => {
+      const { save, sizes } = picky(error)
+      await queue.addMany(rows(3, { attempts: 1 }))
+      await queue.work(save)
+      await queue.drained()
+      expect(sizes).toEqual([3])
+      await queue.retryDead()
+      await queue.drained()
+      expect(sizes).toEqual([3, 1, 1, 1])
+      expect(await queue.stats()).toMatchObject({ succeeded: 2, dead: 1 })
+    }),
+)
+
+test.for([
+  ['an unrecoverable error', new UnrecoverableError('bad'), save => save],
+  [
+    "a step's own attempts",
+    new RangeError('bad'),
+    save => (n, context) => context.step('save', () => save(n, context), { attempts: 2 }),
+  ],
+])('batches - one bad row fails alone with %s', ([, error, wrap]) =>
+  story(async ({ queue }) => {
+    const { save, sizes } = picky(error)
+    const tasks = await queue.addMany(rows(3))
+    await queue.work(wrap(save), { concurrency: 3 })
+    expect(await endsOf(tasks)).toEqual(['done', error.name, 'done'])
+    expect(sizes).toEqual([3, 1, 1, 1])
+  }),
+)
+
+test('batches - do not repeat the work after a list of the wrong length', () =>
+  story(async ({ queue }) => {
+    const tasks = await queue.addMany(rows(2))
+    await queue.work(batched(() => ['one']))
+    expect(await endsOf(tasks)).toEqual(['UnrecoverableError', 'UnrecoverableError'])
   }))

@@ -1,4 +1,5 @@
 import type { Clock, Timer } from '@conclave/core'
+import type { TestClock } from '../../../base/tasks/test-clock.ts'
 import type { QueueOutlook } from '../../machine/outlook.ts'
 
 /** A test reads its results after it has skipped days, so its outcomes stay for a thousand years. */
@@ -15,7 +16,7 @@ interface ServedQueues {
 
 /** Tasks that wait on a worker. */
 interface Hold {
-  readonly count: number
+  readonly taskIds: readonly string[]
   readonly dueAtMs: number
   readonly wake: () => void
 }
@@ -26,7 +27,7 @@ interface Hold {
  *
  * @internal
  */
-export class SkippingClock implements Clock {
+export class SkippingClock implements TestClock {
   readonly nowMs: Clock['nowMs']
   readonly wallMs: Clock['wallMs']
   readonly setTimer: Clock['setTimer']
@@ -50,8 +51,8 @@ export class SkippingClock implements Clock {
     this.#queues = queues
   }
 
-  /** Like `setTimer`, for a wait of `count` started tasks. Each skip ends the wait, so check the time in `onWake`. */
-  holdTasks(count: number, delayMs: number, onWake: () => void): Timer {
+  /** See `TestClock`. */
+  holdTasks(taskIds: readonly string[], delayMs: number, onWake: () => void): Timer {
     const cancel = (): void => {
       timer.cancel()
       this.#holds.delete(hold)
@@ -60,7 +61,7 @@ export class SkippingClock implements Clock {
       cancel()
       onWake()
     }
-    const hold = { count, dueAtMs: this.nowMs() + delayMs, wake }
+    const hold = { taskIds, dueAtMs: this.nowMs() + delayMs, wake }
     const timer = this.setTimer(delayMs, wake)
     this.#holds.add(hold)
     return { cancel }
@@ -69,7 +70,7 @@ export class SkippingClock implements Clock {
   /** The cluster counts as busy while no leader serves the queues. */
   outlook(): QueueOutlook {
     const holds = [...this.#holds]
-    const outlook = this.#served?.outlook(holds.reduce((sum, { count }) => sum + count, 0))
+    const outlook = this.#served?.outlook(new Set(holds.flatMap(({ taskIds }) => taskIds)).size)
     if (outlook === undefined)
       return { isBusy: true, activity: 'the election of a leader', stall: undefined, dueInMs: 0 }
     const delays = holds.map(({ dueAtMs }) => Math.max(0, dueAtMs - this.nowMs()))
