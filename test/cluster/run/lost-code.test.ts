@@ -83,6 +83,35 @@ test.for([{}, { threads: 1 }, { queues: { q: 1 } }])(
   },
 )
 
+test.for([
+  ['throws', "fs.readFileSync('data')"],
+  ['hangs', "while (!fs.existsSync('data')) await setTimeout(100)"],
+])('lost code - stops a node that has a thread left, if the load %s', async ([, load]) => {
+  await using stage = new Stage()
+  await stage.server()
+  stage.write(
+    'tasks.js',
+    `import fs from 'node:fs'; import { setTimeout } from 'node:timers/promises'; ${load}
+    export async function meet() {
+      fs.appendFileSync('data', 'x')
+      while (fs.statSync('data').size < 2) await setTimeout(20)
+    }
+    export const report = (_, { attempt }) => attempt; ${EXIT}`,
+  )
+  stage.write('data')
+  const [node, cluster] = [await startNode(stage, [process.execPath], { slots: 2 }), await stage.connect()]
+  await Promise.all([cluster.call('meet'), cluster.call('meet')])
+  rmSync(stage.path('data'))
+  await crashAndAdd(cluster)
+  await printed(node, 'restart this node')
+  const task = await cluster.queue('q').add('report', null, { attempts: 1 })
+  expect(await node.probes()).toEqual([503, 503])
+  await expect(cluster.call('report')).rejects.toThrow('restart this node')
+  expect((await task.info()).state).toBe('waiting')
+  stage.write('data')
+  expect([await task.result(), await node.probes()]).toEqual([1, [200, 200]])
+})
+
 test('lost code - makes an agent replace the node', async () => {
   await using stage = new Stage()
   await stage.server()

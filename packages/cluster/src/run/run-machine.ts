@@ -174,6 +174,7 @@ export class RunMachine implements Machine<RunEvent, RunEffect> {
   }
 
   #woke(): void {
+    for (const thread of this.#threads.expireLoads(this.#nowMs)) this.#withdraw(thread)
     const isAborting = this.#nowMs >= this.#abortAtMs
     if (isAborting) this.#abortAtMs = Infinity
     for (const thread of this.#threads.all.values()) {
@@ -202,9 +203,8 @@ export class RunMachine implements Machine<RunEvent, RunEffect> {
   }
 
   #loaded(thread: ThreadLoad): void {
-    this.#threads.loaded()
     if (thread.state !== 'loading') return
-    thread.state = 'ready'
+    this.#threads.loaded(thread, this.#nowMs)
     for (const id of [...thread.runs.keys()]) this.#give(thread, [thread.remove(id).attempt])
   }
 
@@ -355,8 +355,10 @@ export class RunMachine implements Machine<RunEvent, RunEffect> {
   /** The node must stop taking tasks before it returns any, or the leader would assign them to it again. */
   #reportUsability(): void {
     const isUsable = !this.#threads.isHopeless
-    if (isUsable !== this.#isUsable) this.#effects.push({ type: 'usability', isUsable })
+    if (isUsable === this.#isUsable) return
     this.#isUsable = isUsable
+    this.#effects.push({ type: 'usability', isUsable })
+    if (!isUsable) for (const thread of this.#threads.all.values()) this.#withdraw(thread)
   }
 
   /** Fills the free slots, and starts the threads that are missing. */

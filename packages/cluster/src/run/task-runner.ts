@@ -215,7 +215,7 @@ export class TaskRunner {
       case 'usability': {
         const reason = effect.isUsable
           ? undefined
-          : (this.#loadError ?? 'its threads exit before their first task')
+          : (this.#loadError ?? 'its new threads hang or exit before their first task')
         return this.#options.health?.setLoadFailure(this.#options.workerId, reason)
       }
       case 'begun':

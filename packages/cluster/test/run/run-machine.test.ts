@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest'
+import { RunMachine } from '../../src/run/run-machine.ts'
 import { NO_ATTEMPT } from '../../src/run/run-events.ts'
 import { BLOCKED_MS, RETIRE_MS } from '../../src/run/thread-load.ts'
 import { ABORT_GRACE_MS } from '../../src/base/tasks/task-abort.ts'
@@ -140,14 +141,65 @@ describe('run machine, with a thread for each slot', () => {
     expect(effectsOf(driver, 'usability')).toMatchObject([{ isUsable: false }, { isUsable: true }])
   })
 
-  it('modules that one thread cannot load - fail no attempt', () => {
-    const driver = new RunDriver(2)
+  it('a lost thread that cannot be replaced - lets the other threads finish only their running attempts', () => {
+    const driver = withShortTasks(new RunDriver(2))
     driver.canLoad = false
     driver.crash(driver.threads[1]!, { failure: CRASH, culprit: undefined })
-    const attempts = driver.add(2)
+    const attempts = driver.add(3)
     driver.pass(60_000)
-    for (const attempt of attempts) driver.finish(attempt)
-    expect(attempts.map(each => driver.endOf(each))).toEqual(['succeeded', 'succeeded'])
+    driver.finish(attempts[0]!)
+    attempts.push(...driver.add(1))
+    expect(attempts.map(each => driver.endOf(each))).toEqual([
+      'succeeded',
+      'returned',
+      'returned',
+      'returned',
+    ])
+  })
+
+  it('a lost thread for calls - is tried again although no call waits', () => {
+    const driver = new RunDriver(1)
+    driver.add(1)
+    const [call] = driver.add(1, { lane: 'call' })
+    driver.canLoad = false
+    driver.crash(driver.threadOf(call!)!, { failure: CRASH, culprit: call!.id })
+    driver.add(1, { lane: 'call' })
+    driver.pass(60_000)
+    driver.canLoad = true
+    driver.pass(60_000)
+    expect(effectsOf(driver, 'usability')).toMatchObject([{ isUsable: false }, { isUsable: true }])
+  })
+
+  it.each([{ canLoad: false }, { hangsInLoad: true }])(
+    'an additional thread with %j - leaves the node usable',
+    fault => {
+      const driver = Object.assign(new RunDriver(1), fault)
+      const attempts = [...driver.add(1), ...driver.add(1, { lane: 'call' })]
+      driver.pass(120_000)
+      for (const attempt of attempts) driver.finish(attempt)
+      expect(effectsOf(driver, 'usability')).toEqual([])
+    },
+  )
+
+  it('a hanging load - returns the attempts after 30 s, until it ends', () => {
+    const driver = new RunDriver(1)
+    driver.hangsInLoad = true
+    driver.crash(driver.threads[0]!, undefined)
+    const [attempt] = driver.add(1)
+    driver.pass(29_999)
+    expect(driver.endOf(attempt!)).toBeUndefined()
+    driver.pass(1)
+    expect(driver.endOf(attempt!)).toBe('returned')
+    driver.step({ type: 'threadLoaded', thread: driver.threads[0]!.id })
+    expect(effectsOf(driver, 'usability')).toMatchObject([{ isUsable: false }, { isUsable: true }])
+  })
+
+  it('a slow first load - has no timeout, and gives later loads ten times as long', () => {
+    const machine = new RunMachine({ slots: { assigned: 2, call: 0, lent: 0 } })
+    machine.step({ type: 'start', nowMs: 0 })
+    expect(machine.wakeAtMs).toBeUndefined()
+    machine.step({ type: 'threadLoaded', thread: 1, nowMs: 40_000 })
+    expect(machine.wakeAtMs).toBe(440_000)
   })
 
   it('leaving - returns what has not begun, and then what takes too long', () => {

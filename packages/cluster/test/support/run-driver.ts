@@ -50,6 +50,7 @@ export class RunDriver {
   readonly ended: AttemptOutcome[] = []
   nowMs = 0
   canLoad = true
+  hangsInLoad = false
   readonly #events: RunEvent[] = []
 
   constructor(slots: number, threads?: number) {
@@ -112,6 +113,7 @@ export class RunDriver {
       const { thread: id, isShared } = effect
       const thread = { id, isShared, unbegun: [], running: [], news: { begun: [], outcomes: [] }, turn: 0 }
       this.threads.push(thread)
+      if (this.hangsInLoad) return
       if (this.canLoad) return this.step({ type: 'threadLoaded', thread: id })
       return this.crash(thread, {
         culprit: undefined,
