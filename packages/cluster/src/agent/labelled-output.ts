@@ -6,6 +6,11 @@ export const MAX_LINE_BYTES = 1024 * 1024
 /** Back-pressure cannot slow down a copy that has ended. So output is dropped while this much waits for the reader. */
 export const MAX_UNREAD_BYTES = 8 * 1024 * 1024
 
+/** Spares most text lines a failing parse. An indented string or number belongs to a longer text. */
+const LIKE_JSON = /^(?:\s*\{.*\}|\s*\[.*\]|".*"|-?\d[\d.eE+-]*|true|false|null)\s*$/s
+const JSON_START = /^\s*[{["]/
+const MAX_CONTINUATION_BYTES = 3
+
 /** The bytes dropped for each sink since its last line. */
 const droppedBytes = new WeakMap<Writable, number>()
 
@@ -18,6 +23,8 @@ export class LabelledOutput {
   readonly #label: string
   /** The unfinished line. Latin-1 keeps the bytes of any encoding. */
   #rest = ''
+  /** Set once a part of the unfinished line is written. */
+  #splitAs: 'json' | 'text' | undefined
   #isFlushing = false
 
   constructor(source: Readable, sink: Writable, label: string) {
@@ -52,18 +59,47 @@ export class LabelledOutput {
     for (const [index, part] of text.split('\n').entries()) {
       if (index > 0) output += this.#takeLine()
       this.#rest += part
-      while (this.#rest.length > MAX_LINE_BYTES) output += this.#takeLine()
+      while (this.#rest.length > MAX_LINE_BYTES) output += this.#takePart()
     }
     if (output !== '') this.#write(output)
   }
 
   #takeLine(): string {
-    const line = this.#rest.slice(0, MAX_LINE_BYTES)
-    this.#rest = this.#rest.slice(MAX_LINE_BYTES)
-    const value = line.trimStart().startsWith('{') ? parseJson(Buffer.from(line, 'latin1')) : undefined
-    if (!isRecord(value)) return `${this.#label} | ${line}\n`
+    const output =
+      this.#splitAs === undefined ? this.#labelLine(this.#rest) : this.#labelPart(this.#rest, true)
+    this.#rest = ''
+    this.#splitAs = undefined
+    return output
+  }
+
+  /** Cuts an overlong line between two UTF-8 characters. */
+  #takePart(): string {
+    let end = MAX_LINE_BYTES
+    while (end > MAX_LINE_BYTES - MAX_CONTINUATION_BYTES && (this.#rest.charCodeAt(end) & 0xc0) === 0x80)
+      end--
+    const part = this.#rest.slice(0, end)
+    this.#rest = this.#rest.slice(end)
+    this.#splitAs ??= JSON_START.test(part) ? 'json' : 'text'
+    return this.#labelPart(part, false)
+  }
+
+  #labelLine(line: string): string {
+    const value = LIKE_JSON.test(line) ? parseJson(Buffer.from(line, 'latin1')) : undefined
+    if (value === undefined) return this.#labelText(line)
     // Serializing the value again would round large numbers.
-    return `{"conclaveCopy":"${this.#label}"${Object.keys(value).length === 0 ? '' : ','}${line.trimStart().slice(1)}\n`
+    const head = `{"conclaveCopy":"${this.#label}"`
+    if (!isRecord(value)) return `${head},"value":${line.trim()}}\n`
+    return `${head}${Object.keys(value).length === 0 ? '' : ','}${line.trimStart().slice(1)}\n`
+  }
+
+  /** Each part is a line of its own. Streaming an endless line would hold up the output of all other copies. */
+  #labelPart(part: string, isLast: boolean): string {
+    if (this.#splitAs === 'text') return this.#labelText(part)
+    return `${JSON.stringify({ conclaveCopy: this.#label, part, isLast })}\n`
+  }
+
+  #labelText(text: string): string {
+    return `${this.#label} | ${text}\n`
   }
 
   #write(output: string): void {
