@@ -193,9 +193,9 @@ test('stable port - streams a response, and passes its failure on', async () => 
 })
 
 test('stable port - carries WebSockets and event streams until their copy drains', async () => {
-  const { copies, ask, open, drain } = await proxyTo([(_, response) => response.flushHeaders()], {
-    maxPendingRequests: 1,
-  })
+  const stream: RequestListener = (_, response) =>
+    response.setHeader('content-type', 'text/event-stream').flushHeaders()
+  const { copies, ask, open, drain } = await proxyTo([stream], { maxPendingRequests: 1 })
   copies[0]!.on('upgrade', (_, socket) => {
     socket
       .on('error', () => {})
@@ -210,3 +210,22 @@ test('stable port - carries WebSockets and event streams until their copy drains
   await Promise.all([drain(), client.closed])
   expect(await events.text()).toBe('')
 })
+
+test.each([
+  ['GET', '*/*', 'Text/Event-Stream; charset=utf-8', ''],
+  ['GET', 'text/event-stream', 'text/plain', 'rest'],
+  ['POST', 'text/event-stream', 'text/event-stream', 'rest'],
+])(
+  'stable port - in a drain, a %s that accepts %s and gets %s reads %j',
+  async (method, accept, type, rest) => {
+    let held: ServerResponse | undefined
+    const { ask, drain } = await proxyTo([
+      (_, response) => (held = response).writeHead(200, { 'content-type': type }).flushHeaders(),
+    ])
+    const response = await ask({ method, headers: { accept } })
+    const drained = drain()
+    held!.end('rest')
+    expect(await response.text()).toBe(rest)
+    await drained
+  },
+)

@@ -153,3 +153,17 @@ test('memory limit - the last healthy copy keeps serving if its successor fails'
   await eventually(() => expect(up.stderr).toMatch(/stays above its memory limit: .*exit code 3/))
   expect(Number(await ask(port))).toBe(copy!.pid)
 })
+
+test('stable port - logs its last failures at a stop', async () => {
+  const { agent: start } = await open()
+  const listen = { port: await freePort() }
+  const lines: unknown[] = []
+  const agent = await start(['true'], {
+    nodes: 0,
+    listen,
+    logger: { log: (...line) => void lines.push(line) },
+  })
+  await ask(listen.port)
+  await agent.close()
+  expect(lines).toContainEqual(['warn', 'requests to the port fail', expect.objectContaining({ count: 1 })])
+})

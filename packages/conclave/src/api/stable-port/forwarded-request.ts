@@ -10,6 +10,7 @@ import type { Backend, Backends, OpenRequest } from './backends.ts'
 import { encodeHead, endToEndHeaders, hasBody, headersForCopy, WEBSOCKET_UPGRADE } from './headers.ts'
 
 const SAFE_METHODS = new Set(['GET', 'HEAD', 'OPTIONS'])
+const EVENT_STREAM = /^text\/event-stream\s*(?:;|$)/i
 
 export interface ProxyContext {
   readonly backends: Backends
@@ -27,7 +28,7 @@ export class ForwardedRequest implements OpenRequest {
   #upstream: ClientRequest | undefined
   /** A request may be what crashes a copy, so it reaches at most two. */
   #mayRepeat: boolean
-  /** Set for a WebSocket or an `EventSource`, whose client is expected to reconnect. */
+  /** Set for a WebSocket or an event stream, whose client is expected to reconnect. */
   #endStream: (() => void) | undefined
 
   constructor(
@@ -118,7 +119,8 @@ export class ForwardedRequest implements OpenRequest {
     if (answer.headers['content-length'] !== undefined) return
     // The first chunk of a stream may come much later.
     process.nextTick(() => answer.complete || response.flushHeaders())
-    if (this.#request.method === 'GET' && this.#request.headers.accept === 'text/event-stream')
+    // Events in answer to a POST are a finite result, which must complete.
+    if (this.#request.method === 'GET' && EVENT_STREAM.test(answer.headers['content-type'] ?? ''))
       this.#endAtDrain(backend, () => {
         answer.unpipe(response)
         response.end()

@@ -3,6 +3,8 @@ import type { Endpoint } from '@conclave/core'
 export type ToProxy =
   | { readonly type: 'route'; readonly copies: readonly Endpoint[] }
   | { readonly type: 'drain'; readonly id: number; readonly port: number }
+  /** The thread reports its last failures, and exits. */
+  | { readonly type: 'close' }
 
 export type FromProxy =
   | { readonly type: 'listening' }

@@ -79,7 +79,9 @@ class ProxyThread implements StablePort {
   }
 
   async close(): Promise<void> {
-    await this.#thread?.terminate()
+    const thread = this.#thread
+    this.#send({ type: 'close' })
+    if (thread !== undefined) await new Promise(resolve => thread.once('exit', resolve))
     this.#respawn?.cancel()
   }
 

@@ -25,8 +25,16 @@ function countFailure(reason: string): void {
 
 const { server, backends } = createProxy(options, countFailure)
 parentPort!.on('message', (message: ToProxy) => {
-  if (message.type === 'route') backends.route(message.copies)
-  else void backends.drain(message.port).then(() => send({ type: 'drained', id: message.id }))
+  switch (message.type) {
+    case 'route':
+      return backends.route(message.copies)
+    case 'drain':
+      void backends.drain(message.port).then(() => send({ type: 'drained', id: message.id }))
+      return
+    case 'close':
+      reportFailures()
+      process.exit()
+  }
 })
 server.listen({ host: options.host, port: options.port, backlog: BACKLOG, exclusive: true }, () => {
   server.on('error', ({ message }) => countFailure(message))
