@@ -143,6 +143,7 @@ const commands: Readonly<Record<string, () => readonly string[] | Promise<readon
   status: () => [],
   nodes: () => [],
   top: () => [],
+  'top programs': () => [],
   locks: () => heldLock().then(() => []),
   'locks acquire': () => ['/shop', 'b', '--owner', 'ann', '--ttl', 'forever'],
   'locks extend': async () => [...(await heldLock()), '--ttl', '1h'],

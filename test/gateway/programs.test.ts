@@ -41,9 +41,11 @@ test('programs - a crash loop shows in each view, and only an operator may act',
   for (const [command, code, text] of [
     ['status', 0, /program {2}web {2}0 of 1 ready {2}\d+ restarts.*\n.*exit code 3/],
     ['top', 0, /web +0\/1 [^]*web: .*exit code 3/],
+    ['top programs', 0, /web +0\/1 /],
+    ['top programs --json', 0, /"name": "web"[^]*"ready": 0/],
     ['doctor', 1, /\(unnamed\)\n.*0 of 1 copies ready: .*exit code 3/],
   ] as const)
-    expect(await run([command], { CONCLAVE_CONNECT: operator })).toMatchObject({
+    expect(await run(command.split(' '), { CONCLAVE_CONNECT: operator })).toMatchObject({
       code,
       output: expect.stringMatching(text),
     })

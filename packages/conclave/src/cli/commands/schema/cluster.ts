@@ -122,6 +122,9 @@ export const Reports = z.array(
   }),
 )
 
+/** `conclave top programs` */
+export const Programs = z.array(contract.Program)
+
 /** `conclave repair` */
 export const DamagedRecords = z.array(
   z.object({

@@ -26,6 +26,7 @@ export const outputSchemas: Readonly<Record<string, z.ZodType>> = {
   repair: cluster.DamagedRecords,
   nodes: cluster.Nodes,
   top: cluster.Reports,
+  'top programs': cluster.Programs,
   locks: cluster.LocksInUse,
   'locks acquire': cluster.LockGrant,
   'locks extend': cluster.LockGrant,

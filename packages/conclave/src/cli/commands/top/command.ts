@@ -11,6 +11,7 @@ import { printRows } from '../../terminal/print-rows.ts'
 import { formatTable, type Column } from '../../terminal/table.ts'
 import { withCluster, type ClusterValues } from '../../connecting/with-cluster.ts'
 import { joinShown, paint, shown } from '../../terminal/shown.ts'
+import { programsCommand } from './programs-command.ts'
 
 interface TopValues extends ClusterValues {
   readonly json?: true
@@ -60,17 +61,18 @@ export function topCommand(): Command {
   return addConnectionOptions(new Command('top'))
     .description('show what the nodes and programs are doing: live on a terminal, or once')
     .addOption(clusterOption())
-    .option('--json', 'once, as JSON, for programs')
+    .option('--json', 'the nodes, once, as JSON')
     .addHelpText(
       'after',
       `
 BUSY is how many tasks a node runs now, and how many it can run at a time. QUEUED tasks wait on the node. ENDED and
 FAILED count the attempts since the start of the node. 100 % CPU is one core. QUEUES shows the queues that
-have slots of their own. For programs as JSON, use 'conclave status --json'.
+have slots of their own. For programs as JSON, use 'conclave top programs --json'.
 
 Example:
   $ conclave top --connect zk1:2181,zk2:2181 --cluster words`,
     )
+    .addCommand(programsCommand())
     .action(top)
 }
 
