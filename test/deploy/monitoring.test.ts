@@ -3,7 +3,8 @@ import { join } from 'node:path'
 import type { ValueStore } from '@conclave/cluster'
 import { deferred } from '@conclave/core'
 import { eventually, freePort, TestProcess } from '@conclave/testing'
-import { describe, expect, test } from 'vitest'
+import { startAgent } from 'conclave'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import { readText, root } from '../architecture/repository.ts'
 import { TaskCluster } from '../cluster/support/task-cluster.ts'
 import { program } from '../support/programs.ts'
@@ -112,6 +113,14 @@ describe('monitoring', { tags: ['promtool'] }, () => {
     await slotsAre(4).finally(release.resolve)
     await slotsAre(1)
 
+    const web = await startAgent({
+      connect: scene.connect,
+      cluster: 'shop',
+      name: 'web',
+      nodes: 1,
+      command: ['sleep', '600'],
+    })
+    onTestFinished(() => web.close())
     const { panels, templating } = JSON.parse(readText('deploy/monitoring/dashboard.json'))
     const filled = (text: string) =>
       text.replaceAll('$job', 'shop').replaceAll('$queue', '.*').replaceAll('$__rate_interval', '5m')
@@ -134,6 +143,8 @@ describe('monitoring', { tags: ['promtool'] }, () => {
       )
       expect(values).toContain(label === 'job' ? 'shop' : 'paused')
     }
+
+    await web.close()
 
     const advice = readText('docs/guides/alerts.md').match(/(?<=`conclave )(status|nodes|queues)[^`]*/g)!
     for (const command of new Set(advice)) {
