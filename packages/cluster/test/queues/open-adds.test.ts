@@ -6,10 +6,11 @@ import { startScene } from '../support/queues/coded-scene.ts'
 const OVERLOADED = { code: 'OVERLOADED', outcome: 'not-applied', retryable: true }
 
 test.for([
-  ['1000000 tasks', (adds: OpenAdds, less: number) => adds.hold(MAX_OPEN_TASKS / 2 - less, 0)],
-  ['256 MiB of tasks', (adds: OpenAdds, less: number) => adds.hold(1, MAX_OPEN_BYTES / 2 - less)],
-] as const)('open adds - are refused at %s, and not just below', ([limit, holdHalf]) => {
-  const adds = new OpenAdds()
+  ['1000000 tasks', 2 ** 32, (adds: OpenAdds, less: number) => adds.hold(MAX_OPEN_TASKS / 2 - less, 0)],
+  ['256 MiB of tasks', 2 ** 29, (adds: OpenAdds, less: number) => adds.hold(1, MAX_OPEN_BYTES / 2 - less)],
+  ['1024 MiB of tasks', 2 ** 32, (adds: OpenAdds, less: number) => adds.hold(1, 2 ** 29 - less)],
+] as const)('open adds - are refused at %s, and not just below', ([limit, heapBytes, holdHalf]) => {
+  const adds = new OpenAdds(heapBytes)
   holdHalf(adds, 0)
   const release = holdHalf(adds, 1)
   adds.assertRoom()

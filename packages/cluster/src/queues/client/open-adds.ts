@@ -1,3 +1,4 @@
+import { oldGenerationBytes } from '@conclave/core'
 import { OverloadedError } from '../../base/tasks/overloaded-error.ts'
 import type { Entry } from './outbox.ts'
 
@@ -5,12 +6,15 @@ import type { Entry } from './outbox.ts'
 export const MAX_OPEN_TASKS = 1_000_000
 /** As much as an empty queue takes by default. */
 export const MAX_OPEN_BYTES = 256 * 1024 * 1024
+/** A large heap raises the byte limit to this share, because large inputs go to the store and do not fill their queue. */
+const HEAP_SHARE = 1 / 4
 
 const ADVICE =
   'await each add, or pass an iterator to addMany, which reads it as fast as the queue takes tasks'
 
 /** Bounds the memory of the tasks and events that wait in this process for their answer. */
 export class OpenAdds {
+  readonly #maxBytes: number
   #tasks = 0
   #bytes = 0
   /**
@@ -19,10 +23,15 @@ export class OpenAdds {
    */
   #refusal: Error | undefined
 
+  constructor(heapBytes: number = oldGenerationBytes()) {
+    this.#maxBytes = Math.max(MAX_OPEN_BYTES, heapBytes * HEAP_SHARE)
+  }
+
   /** Throws `OverloadedError` at a limit. Below the limits, a call of any size is welcome. */
   assertRoom(): void {
-    if (this.#tasks < MAX_OPEN_TASKS && this.#bytes < MAX_OPEN_BYTES) return
-    const what = this.#tasks < MAX_OPEN_TASKS ? `${MAX_OPEN_BYTES / 2 ** 20} MiB of` : MAX_OPEN_TASKS
+    if (this.#tasks < MAX_OPEN_TASKS && this.#bytes < this.#maxBytes) return
+    const what =
+      this.#tasks < MAX_OPEN_TASKS ? `${Math.floor(this.#maxBytes / 2 ** 20)} MiB of` : MAX_OPEN_TASKS
     throw (this.#refusal ??= Object.assign(new OverloadedError('this process has'), {
       message: `${what} tasks and events already wait in this process for their queues; ${ADVICE}`,
     }))
@@ -48,7 +57,7 @@ export class OpenAdds {
   /** One call counts as at most half of a limit, so that a huge `addMany` locks out no other add. */
   #count(sign: 1 | -1, tasks: number, bytes: number): void {
     this.#tasks += sign * Math.min(tasks, MAX_OPEN_TASKS / 2)
-    this.#bytes += sign * Math.min(bytes, MAX_OPEN_BYTES / 2)
+    this.#bytes += sign * Math.min(bytes, this.#maxBytes / 2)
     this.#refusal = undefined
   }
 }
