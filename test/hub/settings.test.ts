@@ -39,16 +39,20 @@ test('settings - a program takes servers, credentials and the session timeout fr
 test.each([
   ['', 'CONCLAVE_CONNECT is empty'],
   ['conclav://app:hunter2@127.0.0.1:1', 'CONCLAVE_CONNECT is neither'],
-])('settings - the library and the commands refuse CONCLAVE_CONNECT=%s alike', async (text, problem) => {
-  vi.stubEnv('CONCLAVE_CONNECT', text)
-  const { code, stderr } = await conclave(['status'], { CONCLAVE_CONNECT: text })
-  expect([code, stderr]).toEqual([2, expect.stringContaining(problem)])
-  const refusal = { code: 'USAGE', message: stderr.replace('conclave: ', '').trim() }
-  await expect(ZooKeeper.connect()).rejects.toMatchObject(refusal)
-  await expect(connectCluster()).rejects.toMatchObject(refusal)
-  await expect(joinCluster({})).rejects.toMatchObject(refusal)
-  await expect(startAgent({ nodes: 0, command: ['true'] })).rejects.toMatchObject(refusal)
-})
+])(
+  'settings - the library and the commands refuse CONCLAVE_CONNECT=%s in production',
+  async (text, problem) => {
+    vi.stubEnv('NODE_ENV', 'production')
+    vi.stubEnv('CONCLAVE_CONNECT', text)
+    const { code, stderr } = await conclave(['status'], { CONCLAVE_CONNECT: text })
+    expect([code, stderr]).toEqual([2, expect.stringContaining(problem)])
+    const refusal = { code: 'USAGE', message: stderr.replace('conclave: ', '').trim() }
+    await expect(ZooKeeper.connect()).rejects.toMatchObject(refusal)
+    await expect(connectCluster()).rejects.toMatchObject(refusal)
+    await expect(joinCluster({})).rejects.toMatchObject(refusal)
+    await expect(startAgent({ nodes: 0, command: ['true'] })).rejects.toMatchObject(refusal)
+  },
+)
 
 test('settings - the variables of a hub may have quotes', async () => {
   await using folder = temporaryFolder()
@@ -57,3 +61,15 @@ test('settings - the variables of a hub may have quotes', async () => {
   await eventually(() => hub.stderr.includes('The hub serves'))
   expect(['data', 'saved'].map(name => existsSync(join(folder.path, name)))).toEqual([true, true])
 })
+
+test.for([connectCluster, joinCluster, startAgent])(
+  'settings - a URL in place of the options gets a hint, case %#',
+  async open => {
+    await expect(open('conclave://app:hunter2@127.0.0.1:1' as never)).rejects.toMatchObject({
+      code: 'USAGE',
+      message: expect.stringMatching(
+        /^\w+ takes an object of options, not a string; write \w+\(\{ connect: url \}\)$/,
+      ),
+    })
+  },
+)

@@ -1,7 +1,14 @@
 import * as client from '@conclave/client'
 import type { ConnectOptions, ConnectTarget } from '@conclave/client'
 import * as cluster from '@conclave/cluster'
-import { adaptLogger, consoleLogger, definedOf, type LevelLogger, type Logger } from '@conclave/core'
+import {
+  adaptLogger,
+  consoleLogger,
+  definedOf,
+  UsageError,
+  type LevelLogger,
+  type Logger,
+} from '@conclave/core'
 import { defaultDataFolder, defaultStoreOf, EmbeddedEngine } from '@conclave/launcher'
 import { builtModule } from '../built-module.ts'
 import { cron as parseCron } from './cron.ts'
@@ -52,6 +59,12 @@ function withEnvironment<Options extends object>(
   if (connect !== undefined) return options
   const { connect: _, ...settings } = connectionOfEnvironment()
   return { ...options, ...settings, ...definedOf(options) }
+}
+
+/** The message omits the string, because a hub's URL contains a secret. */
+function refuseConnectString(call: string, options: unknown): void {
+  if (typeof options === 'string' && options !== '')
+    throw new UsageError(`${call} takes an object of options, not a string; write ${call}({ connect: url })`)
 }
 
 /** What this package adds to the options of a connection. */
@@ -111,6 +124,7 @@ interface DefaultConnect {
 export async function joinCluster<Tasks = cluster.AnyTaskModule>(
   options: WithAnyLogger<WithDefaultConnect<cluster.JoinOptions>>,
 ): Promise<cluster.ClusterNode<Tasks>> {
+  refuseConnectString('joinCluster', options)
   const tasks = [options.tasks ?? []].flat().map(existingTaskModule)
   const loaders = threadImportsFor(tasks)
   const connect = resolveTarget(options.connect)
@@ -135,6 +149,7 @@ export async function joinCluster<Tasks = cluster.AnyTaskModule>(
 export async function connectCluster<Tasks = cluster.AnyTaskModule>(
   options: WithAnyLogger<WithDefaultConnect<cluster.ConnectClusterOptions>> = {},
 ): Promise<cluster.ClusterConnection<Tasks>> {
+  refuseConnectString('connectCluster', options)
   const connect = resolveTarget(options.connect)
   return cluster.connectCluster<Tasks>({
     cron,
@@ -157,6 +172,7 @@ export async function startAgent(
     | WithAnyLogger<WithDefaultConnect<cluster.AgentOptions>>
     | WithAnyLogger<WithDefaultConnect<cluster.CommandAgentOptions>>,
 ): Promise<cluster.Agent> {
+  refuseConnectString('startAgent', options)
   const connect = resolveTarget(options.connect)
   const env = {
     ...(connect instanceof EmbeddedEngine && { CONCLAVE_CONNECT: SCHEME + connect.folder }),

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { parseConnectSetting, unquote } from '@conclave/client'
-import { definedOf, expandHome, MAX_TIMER_MS, parseDuration, UsageError } from '@conclave/core'
+import { consoleLogger, definedOf, expandHome, MAX_TIMER_MS, parseDuration, UsageError } from '@conclave/core'
 import { readClientConfig, type ClientConfig } from './client-config.ts'
 
 export const CONNECT_VARIABLE = 'CONCLAVE_CONNECT'
@@ -25,6 +25,11 @@ function namesFile(setting: string): boolean {
 
 /** The connection of a program that names no servers. A variable wins over the file, as for the commands. Throws `UsageError`. */
 export function connectionOfEnvironment(): ClientConfig {
+  // In development, an empty variable is the usual way to unset it. In production, it is usually a missing secret.
+  if (variable(CONNECT_VARIABLE) === '' && process.env['NODE_ENV'] !== 'production') {
+    warnOfEmptyVariable()
+    return {}
+  }
   const file = variable(CLIENT_CONFIG_VARIABLE)
   return {
     ...(file ? readClientConfig(expandHome(file)) : {}),
@@ -35,8 +40,18 @@ export function connectionOfEnvironment(): ClientConfig {
   }
 }
 
-/** An empty variable is refused: it is usually a secret that a deployment lacks. Throws `UsageError`. */
-export function connectOfEnvironment(): string | undefined {
+let hasWarned = false
+
+function warnOfEmptyVariable(): void {
+  if (hasWarned) return
+  hasWarned = true
+  consoleLogger('warn').log(
+    'warn',
+    `${CONNECT_VARIABLE} is empty, so Conclave uses a private server, and shares no locks or queues with other machines. Set the variable to the URL of a hub, or to 'embedded:' for a private server.`,
+  )
+}
+
+function connectOfEnvironment(): string | undefined {
   const text = process.env[CONNECT_VARIABLE]
   return text === undefined ? undefined : checkedConnect(text, CONNECT_VARIABLE)
 }
