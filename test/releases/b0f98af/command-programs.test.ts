@@ -2,6 +2,7 @@
 
 import { eventually, freePort } from '@conclave/testing'
 import { expect, test } from 'vitest'
+import { program as pathOf } from '../../support/programs.ts'
 import { outputOf, printed, programsOf, Stage, statusOf } from '../stage.ts'
 
 const program = programsOf('0.5.0')
@@ -129,3 +130,37 @@ program('lists locks beside seven znodes that it may not read', { both: true }, 
     await owner.zk.create(`/${name}`, '', { acl: (await stage.library()).CREATOR_ALL_ACL })
   return (await outputOf(stage.conclave('locks --json'))).includes('"/report"')
 })
+
+/** Only `process.platform` says Windows. Conclave matches the patterns itself, so the file system plays no part. */
+const AS_WINDOWS = "data:text/javascript,Object.defineProperty(process, 'platform', { value: 'win32' })"
+
+program('matches *.jpg on Windows', { old: ['a.jpg'], today: ['a.jpg', 'b.JPG'] }, async stage => {
+  await stage.server()
+  for (const name of ['a.jpg', 'b.JPG']) stage.write(name)
+  stage.write('tasks.js', 'export const one = () => 1')
+  await printed(stage.conclave('up -n 1 --slots 1 --tasks tasks.js'), 'is up')
+  const args = ['run', 'tasks#one', '--input', '*.jpg', '--envelope']
+  const output = await outputOf(stage.spawn([process.execPath, '--import', AS_WINDOWS, stage.bin, ...args]))
+  return output.split('\n').map(line => JSON.parse(line).file)
+})
+
+program(
+  "sets the chart's targetAgeSeconds",
+  { old: 'threshold: "45"', today: 'threshold: "3"', tags: ['kubernetes'] },
+  async stage => {
+    const values = [
+      'image=shop:1,secrets.create=false,nodes.slots=3',
+      'autoscaling.enabled=true,autoscaling.prometheus=any,autoscaling.targetAgeSeconds=45',
+    ]
+    const chart = `${stage.checkout}/deploy/helm/conclave`
+    const helm = stage.spawn([
+      pathOf('kubernetes', 'helm'),
+      'template',
+      'shop',
+      chart,
+      '--set',
+      values.join(),
+    ])
+    return /threshold: .*/.exec(await outputOf(helm))?.[0]
+  },
+)

@@ -39,7 +39,7 @@ for (const variable of ['CONCLAVE_CONNECT', 'CONCLAVE_CLIENT_CONFIG'])
 
 program(
   'names no servers, beside a CONCLAVE_CONNECT that is no hub',
-  { old: ['private', 'private'], today: ['shared', 'USAGE'] },
+  { old: ['private', 'private', 'private', false], today: ['shared', 'private', 'USAGE', true] },
   async stage => {
     await stage.server()
     await (await stage.connect()).zk.create('/shared')
@@ -50,7 +50,10 @@ program(
       await zk.close()
     } catch (error) { console.log(error.code) }
     await new conclave.EmbeddedEngine(conclave.defaultDataFolder()).stop()`
-    return [await outputOf(stage.script(text)), await outputOf(stage.script(text, { CONCLAVE_CONNECT: '' }))]
+    const results: unknown[] = []
+    for (const env of [{}, { CONCLAVE_CONNECT: '' }, { CONCLAVE_CONNECT: '', NODE_ENV: 'production' }])
+      results.push(await outputOf(stage.script(text, env)))
+    return [...results, stage.logs.includes('CONCLAVE_CONNECT is empty, so')]
   },
 )
 
@@ -90,6 +93,15 @@ test('0.6.0 hub - takes 300 large calls of this build', { tags: ['release-0-6-0'
   await using stage = new Stage()
   await stage.hub(undefined, join(await builtRelease('eecf225'), 'packages/conclave/bin/conclave.js'))
   expect(await callAtOnce(stage, 300, 200_000)).toEqual([200_000])
+})
+
+program('adds 300 tasks of 1 MB at once', { both: '300' }, async stage => {
+  await stage.hub()
+  const text = `const cluster = await conclave.connectCluster()
+    const adds = Array.from({ length: 300 }, () => cluster.queue('q').add('size', 'x'.repeat(1e6)))
+    console.log(String((await Promise.all(adds)).length))
+    await cluster.close()`
+  return outputOf(stage.script(text, { NODE_OPTIONS: '--max-old-space-size=2048' }))
 })
 
 program(
