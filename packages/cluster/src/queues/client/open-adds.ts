@@ -6,7 +6,7 @@ import type { Entry } from './outbox.ts'
 export const MAX_OPEN_TASKS = 1_000_000
 /** As much as an empty queue takes by default. */
 export const MAX_OPEN_BYTES = 256 * 1024 * 1024
-/** A large heap raises the byte limit to this share, because large inputs go to the store and do not fill their queue. */
+/** A large heap raises the byte limit to this share, because busy, large or several queues take more than that. */
 const HEAP_SHARE = 1 / 4
 
 const ADVICE =
