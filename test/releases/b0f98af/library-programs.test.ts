@@ -95,10 +95,10 @@ test('0.6.0 hub - takes 300 large calls of this build', { tags: ['release-0-6-0'
   expect(await callAtOnce(stage, 300, 200_000)).toEqual([200_000])
 })
 
-program('adds 300 tasks of 1 MB to two queues at once', { both: '300' }, async stage => {
+program('adds 30 tasks of 10 MB to two queues at once', { both: '30' }, async stage => {
   await stage.hub()
   const text = `const cluster = await conclave.connectCluster()
-    const adds = Array.from({ length: 300 }, (_, at) => cluster.queue('q' + at % 2).add('size', 'x'.repeat(1e6)))
+    const adds = Array.from({ length: 30 }, (_, at) => cluster.queue('q' + at % 2).add('size', 'x'.repeat(1e7)))
     console.log(String((await Promise.all(adds)).length))
     await cluster.close()`
   return outputOf(stage.script(text, { NODE_OPTIONS: '--max-old-space-size=2048' }))
