@@ -52,7 +52,10 @@ test('an abort - is repeated on each link until the worker answers', async () =>
   let link = open()
   const links = { isGone: () => false, channelTo: () => link.channel }
   const aborts = new OpenAborts(new Driver().machine.holdings, links as never)
-  const proof = aborts.stopped({ queue: 'q', holder: { workerId: 'w', backlogId: 'k', index: 7, tenure: 'lease' } })
+  const proof = aborts.stopped({
+    queue: 'q',
+    holder: { workerId: 'w', backlogId: 'k', index: 7, tenure: 'lease' },
+  })
   aborts.registry.resolve()
   await settle()
   link.channel.close()
