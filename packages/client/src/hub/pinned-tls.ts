@@ -8,7 +8,14 @@ import {
   type SecureContext,
   type TLSSocket,
 } from 'node:tls'
-import { codeOf, ConclaveError, formatEndpoint, orAborted, type Endpoint } from '@conclave/core'
+import {
+  codeOf,
+  ConclaveError,
+  formatEndpoint,
+  orAborted,
+  preferredGroups,
+  type Endpoint,
+} from '@conclave/core'
 import { AddressRace, type Handshake } from './address-race.ts'
 import { pinOf } from './handshake.ts'
 
@@ -51,7 +58,7 @@ export class PinnedTls {
 
   async #fetch(attempt: TlsAttempt): Promise<SecureContext> {
     const socket = await this.#shakeHands(attempt, unverified())
-    const ca = certificateOf(socket).toString()
+    const ca = new X509Certificate(socket.getPeerCertificate().raw).toString()
     socket.destroy()
     return createSecureContext({ ca, minVersion: 'TLSv1.3' })
   }
@@ -76,7 +83,8 @@ export class PinnedTls {
         await orAborted(once(socket, 'secureConnect'), own)
         // Not every runtime emits `connect` for TLS.
         onConnect()
-        if (this.#pins.includes(pinOf(certificateOf(socket).publicKey))) return socket.setNoDelay(true)
+        if (this.#pins.includes(pinOfCertificate(socket.getPeerCertificate().raw)))
+          return socket.setNoDelay(true)
         throw new ConclaveError(
           `the server at ${formatEndpoint({ host, port })} has another key than the URL names; check the address, and let no proxy end TLS`,
           { code: 'WRONG_HUB_KEY' },
@@ -94,10 +102,14 @@ let emptyContext: SecureContext | undefined
 
 function unverified(): ConnectionOptions {
   // An empty list saves the time and the memory for the public authorities.
-  emptyContext ??= createSecureContext({ ca: [], minVersion: 'TLSv1.3' })
+  emptyContext ??= createSecureContext({ ca: [], minVersion: 'TLSv1.3', ...preferredGroups() })
   return { secureContext: emptyContext, rejectUnauthorized: false }
 }
 
-function certificateOf(socket: TLSSocket): X509Certificate {
-  return new X509Certificate(socket.getPeerCertificate().raw)
+/** Parsing a certificate costs as much as the handshake, and a hub keeps its certificate across restarts. */
+let lastSeen: { readonly raw: Buffer; readonly pin: string } | undefined
+
+function pinOfCertificate(raw: Buffer): string {
+  if (lastSeen?.raw.equals(raw) !== true) lastSeen = { raw, pin: pinOf(new X509Certificate(raw).publicKey) }
+  return lastSeen.pin
 }

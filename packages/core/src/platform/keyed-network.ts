@@ -15,6 +15,7 @@ import { startListening } from './node-listener.ts'
 import { lookupOptionOf } from './node-names.ts'
 import { nodeNetwork } from './node-network.ts'
 import { SocketConnection } from './socket-connection.ts'
+import { preferredGroups } from './tls-groups.ts'
 
 /** Pre-shared keys need TLS 1.2: Node.js offers none for 1.3. The cipher (RFC 7905) is forward secret. */
 const PROTOCOL: SecureContextOptions = {
@@ -34,7 +35,7 @@ export function keyedNetwork(keys: KeyRing): Network {
   /** The id of the key of each connection. */
   const used = new Map<Socket, string>()
   // Share one context, because creating a context takes longer than the rest of the connection setup.
-  const secureContext = createSecureContext(PROTOCOL)
+  const secureContext = createSecureContext({ ...PROTOCOL, ...preferredGroups() })
   const use = (socket: Socket, key: NamedKey): NamedKey => {
     used.set(socket, key.id)
     socket.once('close', () => used.delete(socket))
@@ -69,6 +70,7 @@ export function keyedNetwork(keys: KeyRing): Network {
         createServer(
           {
             ...PROTOCOL,
+            ...preferredGroups(),
             pskIdentityHint: keys.newest.id,
             pskCallback: (socket, id) => {
               const key = keys.find(id)

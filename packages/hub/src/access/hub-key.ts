@@ -1,7 +1,7 @@
 import { createPrivateKey, createPublicKey, generateKeyPairSync, type KeyObject } from 'node:crypto'
 import { createSecureContext, type SecureContext } from 'node:tls'
 import { pinOf } from '@conclave/client'
-import { UsageError } from '@conclave/core'
+import { preferredGroups, UsageError } from '@conclave/core'
 import { selfSigned } from '@conclave/launcher/certificates'
 
 /** Applications trust the certificate that they have seen, so a restart must keep it. @internal */
@@ -28,7 +28,7 @@ export function certify(privateKey: string): HubKey {
 
 export function contextOf({ privateKey, certificate }: HubKey): SecureContext {
   const key = parseKey(privateKey).export({ type: 'pkcs8', format: 'pem' })
-  return createSecureContext({ key, cert: certificate, ca: [], minVersion: 'TLSv1.3' })
+  return createSecureContext({ key, cert: certificate, ca: [], minVersion: 'TLSv1.3', ...preferredGroups() })
 }
 
 function parseKey(text: string): KeyObject {
