@@ -30,7 +30,7 @@ export interface MonitorHandler {
   isWatched(): boolean
   /** Nodes, jobs or the history have changed. */
   onView(view: ClusterView): void
-  /** Called once per second. */
+  /** Called once per second while a client follows the events. */
   onFigures(figures: Figures): void
 }
 
@@ -147,9 +147,12 @@ export class ClusterMonitor {
     this.#ticking = this.#clock.setTimer(FIGURES_MS, () => this.#tick(), { unref: true })
     this.#serverFacts.refresh(this.#handler.isWatched())
     this.elections.tick(this.#handler.isWatched())
-    if (this.#handler.isWatched()) void this.#queues.refresh()
-    this.#handler.onFigures({ ...this.figures, waitingInQueues: waitingIn(this.#queues.result) })
     // A node that freezes causes no event, so look for it here.
+    this.#model.advance(this.#clock.wallMs())
+    // Views and figures cost time for each node.
+    if (!this.#handler.isWatched()) return void (this.#last = '')
+    void this.#queues.refresh()
+    this.#handler.onFigures({ ...this.figures, waitingInQueues: waitingIn(this.#queues.result) })
     this.#tellView()
   }
 

@@ -37,6 +37,8 @@ const MAX_RUN_TIMES = 1_000
 export class ClusterModel {
   readonly #startedAtMs: number
   readonly #nodes = new Map<string, KnownNode>()
+  /** The number of seats that nodes have used so far. */
+  #seats = 0
   #status: ClusterStatus | undefined
   #events: TimelineEvent[] = []
   #terms: Term[] = []
@@ -127,6 +129,8 @@ export class ClusterModel {
   }
 
   #freeSeat(): number {
+    // Without a gap, a thousand joining nodes need no search.
+    if (this.#nodes.size === this.#seats) return this.#seats++
     const taken = new Set([...this.#nodes.values()].map(({ seat }) => seat))
     let seat = 0
     while (taken.has(seat)) seat++
@@ -195,7 +199,8 @@ export class ClusterModel {
     return sum
   }
 
-  view(nowMs: number): Omit<ClusterView, 'hasControls' | 'hasLessons'> {
+  /** Records what the passing of time shows, and trims the history. */
+  advance(nowMs: number): void {
     this.#forgetLeft(nowMs)
     this.#recordSilence(nowMs)
     const isRecent = (atMs: number): boolean => nowMs - atMs < HISTORY_MS
@@ -203,6 +208,10 @@ export class ClusterModel {
     // Keep the term that was current at the start of the history.
     const first = this.#terms.findLastIndex(({ fromMs }) => !isRecent(fromMs))
     this.#terms = this.#terms.slice(Math.max(0, first)).slice(-MAX_EVENTS)
+  }
+
+  view(nowMs: number): Omit<ClusterView, 'hasControls' | 'hasLessons'> {
+    this.advance(nowMs)
     const line = this.#status?.candidates ?? []
     const places = new Map(line.map((id, i) => [id, i + 1]))
     const reports = [...this.#nodes.values()].flatMap(node =>
