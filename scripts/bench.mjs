@@ -27,6 +27,7 @@ const PROGRAMS = {
 const WITH_APACHE_ZOOKEEPER = [
   'cluster',
   'failover',
+  'hub',
   'large-job',
   'nodes',
   'queues',

@@ -28,7 +28,7 @@ interface Load {
   build(scene: Scene, count: number): Promise<void>
 }
 
-const LOADS: readonly Load[] = [
+export const TASK_LOADS: readonly Load[] = [
   {
     name: 'delayed tasks',
     usual: 100_000,
@@ -42,7 +42,9 @@ const LOADS: readonly Load[] = [
       while ((await cluster.queue('work').stats()).parked < count) await sleep(200)
     },
   },
-  {
+]
+
+export const CONNECTIONS: Load = {
     name: 'connections',
     usual: 500,
     async build({ hub, children }, count) {
@@ -53,8 +55,7 @@ const LOADS: readonly Load[] = [
         await children.at(-1)!.line(line => line === 'ready' || undefined)
       }
     },
-  },
-]
+}
 
 async function addAll(
   cluster: Cluster,
@@ -97,9 +98,9 @@ async function measure({ name, build }: Load, count: number): Promise<void> {
   console.log([name, ...[count, 1000 * eachMs, taskMs, idleMs, megabytes, restart].map(format)].join(' | '))
 }
 
-export async function measureGrowth(): Promise<void> {
+export async function measureGrowth(loads: readonly Load[]): Promise<void> {
   console.log(
     '\nload | number | µs of CPU to add one | ms of CPU for a lone task | idle ms per s | MB | s until a task after a restart',
   )
-  for (const load of LOADS) for (const factor of [1, 10]) await measure(load, factor * load.usual)
+  for (const load of loads) for (const factor of [1, 10]) await measure(load, factor * load.usual)
 }

@@ -2,20 +2,25 @@
 
 import { execFile } from 'node:child_process'
 import { readFileSync } from 'node:fs'
-import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { TestProcess } from '@conclave/testing'
 import { connectCluster } from 'conclave'
 import { Choice, readArguments } from '../arguments.ts'
+import { buildRelease, THIS_BUILD } from '../cluster/builds.ts'
 import { format, takeTurns } from '../cluster/turns.ts'
 import { startRedis } from '../cluster/job-peers.ts'
 import { bullMq } from '../queues/systems/bullmq.ts'
+import { RELEASES } from '../queues/systems/conclave.ts'
 import { startHubProcess } from '../support/hub-process.ts'
-import { measureGrowth } from './growth.ts'
+import { Crowd, programOf } from './crowd.ts'
+import { CONNECTIONS, measureGrowth, TASK_LOADS } from './growth.ts'
+import { measureHerd, measureHerdOfThreeHubs, type HerdSetup } from './herd.ts'
 import { measureSchedules } from './schedules.ts'
 
-const { parts, rounds, workers, schedules } = readArguments('npm run bench -- hub', {
-  parts: new Choice(['application', 'crowd', 'schedules', 'growth']),
+const { parts, builds, crashes, rounds, workers, schedules } = readArguments('npm run bench -- hub', {
+  parts: new Choice(['application', 'crowd', 'herd', 'three-hubs', 'schedules', 'growth', 'connections']),
+  /** For the part `herd`. `mixed` is this hub with 0.6.0 workers. */
+  builds: new Choice(['this', 'mixed', '0.6.0']),
+  crashes: 1,
   rounds: 7,
   workers: 1_000,
   schedules: 10_000,
@@ -24,8 +29,6 @@ const { parts, rounds, workers, schedules } = readArguments('npm run bench -- hu
 /** The first round includes the time in which V8 compiles the hot code. */
 const CROWD_ROUNDS = 3
 const CROWD_TASKS = 20_000
-
-const programOf = (name: string): string => fileURLToPath(new URL(`../../hub/${name}.mjs`, import.meta.url))
 
 async function compareApplications(): Promise<void> {
   bullMq('', 'always').install()
@@ -48,32 +51,34 @@ async function measureCrowd(): Promise<void> {
   await using hub = await startHubProcess()
   const peakMb = (): string =>
     format((Number(/VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${hub.pid}/status`, 'utf8'))![1]) * 1024) / 1e6)
-  const crowd = new TestProcess(process.execPath, [programOf('crowd'), hub.connectString, String(workers)])
-  await using _ = { [Symbol.asyncDispose]: async () => void (await crowd.kill()) }
-  await crowd.line(line => line === 'ready' || undefined)
+  await using crowd = new Crowd(hub.connectString, workers)
+  await crowd.untilSaid('ready')
   await using cluster = await connectCluster({ connect: hub.connectString })
-  const run = async (length: number, holds: boolean): Promise<void> => {
-    const queue = cluster.queue('crowd')
-    await queue.addMany(Array.from({ length }, () => ({ task: 'run', input: { holds } })))
-    await queue.drained({ timeoutMs: 120_000 })
-  }
+  const queue = cluster.queue('crowd')
   const rates: string[] = []
   for (let round = 0; round < CROWD_ROUNDS; round++) {
     const addedAtMs = performance.now()
-    await run(CROWD_TASKS, false)
+    await queue.addMany(Array.from({ length: CROWD_TASKS }, () => ({ task: 'run', input: null })))
+    await queue.drained({ timeoutMs: 120_000 })
     rates.push(format((1000 * CROWD_TASKS) / (performance.now() - addedAtMs)))
   }
   console.log(`\n${workers} workers end ${rates.join(', then ')} tasks per second`)
   console.log(`The hub's peak is ${peakMb()} MB`)
-  const killedAtMs = performance.now()
-  await hub.restart()
-  await run(workers, true)
-  console.log(
-    `After its kill, each worker runs a task within ${format((performance.now() - killedAtMs) / 1000)} s, at ${peakMb()} MB`,
-  )
+}
+
+async function herdSetups(): Promise<HerdSetup[]> {
+  const release = builds.some(name => name !== 'this') ? await buildRelease(RELEASES['0.6.0']) : ''
+  return builds.map(name => ({
+    name,
+    hub: name === '0.6.0' ? release : THIS_BUILD,
+    workers: name === 'this' ? THIS_BUILD : release,
+  }))
 }
 
 if (parts.includes('application')) await compareApplications()
 if (parts.includes('crowd')) await measureCrowd()
+if (parts.includes('herd')) await measureHerd(await herdSetups(), workers, crashes)
+if (parts.includes('three-hubs')) await measureHerdOfThreeHubs()
 if (parts.includes('schedules')) await measureSchedules([10, 1_000, schedules])
-if (parts.includes('growth')) await measureGrowth()
+if (parts.includes('growth')) await measureGrowth(TASK_LOADS)
+if (parts.includes('connections')) await measureGrowth([CONNECTIONS])

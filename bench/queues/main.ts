@@ -50,7 +50,7 @@ const SYSTEMS: Readonly<Record<string, System>> = {
   '0.3.0': releaseWith(TASKS, '0.3.0'),
   '0.4.0': releaseWith(TASKS, '0.4.0'),
   'handlers-0.4.0': handlersOfRelease,
-  'hub-0.5.0': hubOfRelease,
+  'hub-0.6.0': hubOfRelease,
 }
 
 const ADD_ROWS = [

@@ -1,7 +1,8 @@
 import { readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { eventually } from '@conclave/testing'
-import { WARM_UP_SECONDS, type Comparison, type Turn } from '../harness/compare.ts'
+import { format } from '../../cluster/turns.ts'
+import type { Comparison, Turn } from '../harness/compare.ts'
 import type { KeyedWork } from '../harness/loads.ts'
 import { sumOf } from '../harness/report.ts'
 import type { Stage } from '../harness/stage.ts'
@@ -10,6 +11,10 @@ import type { Stage } from '../harness/stage.ts'
 const BYTES_PER_TASK = 16
 /** A system that adds much faster than it works has a backlog after its warm-up. */
 const DRAIN_MS = 300_000
+/** Compilers count calls, so a fixed time would leave a slow system colder than a fast one. */
+const WARM_UP_TASKS = { busy: 200_000, light: 20_000 }
+/** A lower rate would take too long to warm up, and uses the same code. */
+const MIN_WARM_UP_RATE = 1_000
 
 /** Either a closed loop of `producers`, which each await their add, or an open loop with a fixed rate. */
 export type AddedLoad = { readonly processes: number; readonly seconds: number } & (
@@ -24,11 +29,27 @@ export function added(title: string, load: AddedLoad): Comparison {
     details: ['from add to start: p50, µs', 'p99, µs'],
     processes: load.processes,
     async prepare(stage) {
-      const isBusy = load.processes === 1 && 'producers' in load && load.producers > 1
-      await runTurn(stage, { ...load, seconds: stage.warmUpSeconds(WARM_UP_SECONDS * (isBusy ? 1 : 2)) })
+      await warmUp(stage, load)
       return () => runTurn(stage, load)
     },
   }
+}
+
+/** Prints the throughput of a busy warm-up, which is the cold figure if no other row has used the stage. */
+async function warmUp(stage: Stage, load: AddedLoad): Promise<void> {
+  const isBusy = 'producers' in load && load.producers > 1
+  const faster =
+    'perSecond' in load ? { ...load, perSecond: Math.max(load.perSecond, MIN_WARM_UP_RATE) } : load
+  let [tasks, seconds] = [0, 0]
+  while (tasks < WARM_UP_TASKS[isBusy ? 'busy' : 'light']) {
+    const turn = await runTurn(stage, faster)
+    tasks += turn.tasks
+    seconds += turn.seconds!
+  }
+  if (isBusy)
+    console.log(
+      `${stage.system.name}: ${format(tasks / seconds)} per second during the first ${format(tasks)} tasks`,
+    )
 }
 
 async function runTurn({ producers, folder }: Stage, load: AddedLoad): Promise<Turn> {

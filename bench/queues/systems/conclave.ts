@@ -38,7 +38,7 @@ export function conclaveWith(tasks: URL, stores?: Stores): Record<'embedded' | '
   }
 }
 
-export const RELEASES = { '0.3.0': 'a778c4c', '0.4.0': '701fe708', '0.5.0': 'b0f98af' } as const
+export const RELEASES = { '0.3.0': 'a778c4c', '0.4.0': '701fe708', '0.6.0': 'eecf225' } as const
 
 /** Returns an earlier release on its own embedded server. */
 export function releaseWith(tasks: URL, version: keyof typeof RELEASES): System {

@@ -59,11 +59,11 @@ export const handlersOnHub: System = {
 }
 
 export const hubOfRelease: System = {
-  name: 'Conclave 0.5.0, hub',
+  name: 'Conclave 0.6.0, hub',
   kind: 'reference',
   install() {},
   async start(execArgv) {
-    const build = await buildRelease(RELEASES['0.5.0'])
+    const build = await buildRelease(RELEASES['0.6.0'])
     const hub = await startHubProcess(execArgv, build)
     return deploy(hub, [hub.pid], execArgv, build)
   },
