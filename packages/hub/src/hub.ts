@@ -45,6 +45,7 @@ import { HealthMonitor, type HealthSources } from './health/health-monitor.ts'
 import { bucketAccessOf, fileOf, resolveHub, type HubOptions, type HubSettings } from './hub-options.ts'
 import { lead } from './lead.ts'
 import { openPort } from './port/hub-port.ts'
+import { Intake } from './port/intake.ts'
 import { Tunnels } from './port/tunnels.ts'
 import { GuardedConnection } from './server/guarded-connection.ts'
 import type { HubServer } from './server/hub-server.ts'
@@ -78,6 +79,7 @@ export class Hub {
   /** Whether the folder had no key before this start. */
   isNew = false
   readonly #settings: HubSettings
+  readonly #intake = new Intake(nodeClock)
   readonly #tunnels: Tunnels
   readonly #health: HealthMonitor
   readonly #disk: DiskWatch
@@ -118,6 +120,7 @@ export class Hub {
     this.#ends.push(() => place?.close())
     // The port opens first, so that no supervisor kills a hub that reads a large folder.
     const listener = await openPort({ host, port }, nodeClock, {
+      intake: this.#intake,
       isReady: () => this.#health.isReady,
       onTls: (socket, onAdmitted) => this.#tunnels.accept(socket, onAdmitted),
       onZooKeeperClient: remote =>
@@ -129,6 +132,8 @@ export class Hub {
     })
     this.#ends.push(() => listener.close())
     this.endpoint = listener.endpoint
+    // Clients wait for a single hub to start. A hub with peers refuses them meanwhile, so that they try another hub.
+    if (this.#settings.ensemble !== undefined) this.#intake.open()
     await this.#startServer()
     const { service, isNew } = await lead(this.#server, this.#settings)
     this.service = service
@@ -139,6 +144,7 @@ export class Hub {
     this.#isOpen = true
     await this.#startDashboard()
     this.#startChores(place)
+    this.#intake.open()
   }
 
   /** Resolves to the URL with a new secret. */
@@ -157,6 +163,7 @@ export class Hub {
       if (wasOpen) await this.service.announceStop()
       // In the same turn, so that the leader moves no task of a worker whose link has ended.
       this.#tunnels.close()
+      this.#intake.close()
       const left = this.service?.close()
       left?.catch(() => {})
       for (const end of this.#ends.toReversed()) await end()
@@ -282,6 +289,8 @@ export class Hub {
   }
 
   #accept(service: string, stream: TunnelStream, visitor: HubVisitor): void {
+    if (this.service.canDefer(service, visitor))
+      return this.#intake.defer(() => this.service.accept(service, stream, visitor))
     if (service !== 'zookeeper') return this.service.accept(service, stream, visitor)
     const guard = guardFor(visitor.grant, this.service.layout.cluster, this.#settings.logger)
     const explain = (): HubRefusal | undefined => {

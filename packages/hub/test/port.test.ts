@@ -3,13 +3,14 @@ import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import { formatHubUrl, HubDialer, type TunnelStream } from '@conclave/client'
-import { deferred, nodeClock, realClock, type Endpoint } from '@conclave/core'
+import { deferred, nodeClock, preferredGroups, realClock, type Endpoint } from '@conclave/core'
 import { eventually, FaultProxy, VirtualClock } from '@conclave/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { TICK_MS } from '../../client/src/hub/liveness.ts'
 import { addSecret, newAccess, pinsOf } from '../src/access/access-record.ts'
 import { newSecret } from '../src/access/secrets.ts'
-import { MAX_STRANGERS, openPort } from '../src/port/hub-port.ts'
+import { MAX_CLIENT_HELLO_BYTES, MAX_STRANGERS, openPort } from '../src/port/hub-port.ts'
+import { Intake } from '../src/port/intake.ts'
 import { MAX_QUEUED_BYTES, Tunnels } from '../src/port/tunnels.ts'
 
 /** A dialer uses the clocks of the process. They follow the returned clock until the test ends. */
@@ -24,7 +25,7 @@ function stopDialersClock(): VirtualClock {
 }
 
 /** The real port on loopback. Its clock stands still. */
-async function portScene() {
+async function portScene({ isStarting = false } = {}) {
   const [clock, secret] = [new VirtualClock(), newSecret()]
   const access = addSecret(newAccess(), { name: 'app', scope: 'work' }, secret)
   const log: object[] = []
@@ -37,8 +38,11 @@ async function portScene() {
     onStream: (_service, stream) => streams.push(stream),
   })
   tunnels.setAccess(access)
+  const intake = new Intake(clock)
+  if (!isStarting) intake.open()
   const listener = await openPort({ host: '127.0.0.1', port: 0 }, clock, {
-    isReady: () => true,
+    intake,
+    isReady: () => !isStarting,
     onTls: tunnels.accept.bind(tunnels),
   })
   const { endpoint } = listener
@@ -47,6 +51,8 @@ async function portScene() {
     clock,
     log,
     streams,
+    intake,
+    endpoint,
     plain: () => stranger(connect(endpoint), 'connect'),
     secure: () => stranger(connectTls({ ...endpoint, ca: [], rejectUnauthorized: false }), 'secureConnect'),
     /** An application with one stream, which it does not read. */
@@ -174,7 +180,10 @@ test("hub's port - only the slowest reader goes when all together cost too much,
 
 test('port - spends no handshake on a client that has given up in the backlog', async () => {
   const greetings: string[] = []
+  const intake = new Intake(new VirtualClock())
+  intake.open()
   const listener = await openPort({ host: '127.0.0.1', port: 0 }, new VirtualClock(), {
+    intake,
     isReady: () => true,
     onTls: socket => void greetings.push(String(socket.read()).slice(1)),
   })
@@ -215,4 +224,29 @@ test("hub's port - a worker dials a silent hub side by side, and keeps its tunne
     await eventually(() => proxy.accepted === attempt + 2)
   }
   expect(state.ends).toBe(0)
+})
+
+test("hub's port - clients wait for the start, while probes get their answers", async () => {
+  await using scene = await portScene({ isStarting: true })
+  let isAdmitted = false
+  const admitted = scene.application().then(() => (isAdmitted = true))
+  expect(await (await scene.plain()).send(get('/readyz'))).toMatch(/^HTTP\/1.1 503/)
+  expect(await (await scene.plain()).send(Buffer.alloc(MAX_CLIENT_HELLO_BYTES + 1, 0x16))).toBe('')
+  expect(isAdmitted).toBe(false)
+  scene.intake.open()
+  await admitted
+})
+
+test.for([
+  [preferredGroups().ecdhCurve, /^X25519/],
+  ['P-256', /prime256v1/],
+  ['P-384', /secp384r1/],
+] as const)("hub's port - agrees on a key with a client that offers %s", async ([ecdhCurve, chosen]) => {
+  await using scene = await portScene()
+  const socket = connectTls({ ...scene.endpoint, ca: [], rejectUnauthorized: false, ecdhCurve })
+  await once(socket, 'secureConnect')
+  // Node.js may not name a hybrid group.
+  const { name = 'X25519MLKEM768' } = socket.getEphemeralKeyInfo() as { name?: string }
+  socket.destroy()
+  expect(name).toMatch(chosen)
 })

@@ -28,6 +28,8 @@ import { Tunnel } from './tunnel.ts'
 const DIAL_MS = 10_000
 /** The pauses between overlapping attempts: among peers, and otherwise. */
 const PAUSE_MS = { peers: 200, other: 750 }
+/** The mean delay before a single hub that is down gets the next dial. All streams share it, whatever their own backoff. */
+const REDIAL_DELAY_MS = 500
 const MAX_ATTEMPTS = 12
 /**
  * The delay before the dialer looks up the other names. A lookup in flight delays the exit of a process, so a
@@ -112,11 +114,15 @@ export class HubDialer implements Network {
   #serveWaiting(): void {
     // After a block, the hub may have closed the tunnel unnoticed. A request sent there would have an unknown outcome.
     if (this.#liveness?.isFrozen(nodeClock.wallMs()) === true) this.#tunnel?.destroy(BLOCKED)
-    for (const [stream, service] of this.#waiting) {
-      if (this.#tunnel === undefined) return void this.#dial()
-      this.#waiting.delete(stream)
-      this.#tunnel.open(service, stream)
-    }
+    const tunnel = this.#tunnel
+    if (this.#waiting.size === 0) return
+    if (tunnel === undefined) return void this.#dial()
+    // A `lease` stream goes first, because it tells a crowded hub that the seat can wait.
+    const waiting = [...this.#waiting].sort(([, a], [, b]) => Number(b === 'lease') - Number(a === 'lease'))
+    tunnel.inOneWrite(() => {
+      for (const [stream, service] of waiting)
+        if (this.#tunnel === tunnel && this.#waiting.delete(stream)) tunnel.open(service, stream)
+    })
   }
 
   /**
@@ -157,6 +163,8 @@ export class HubDialer implements Network {
     if (isOutage)
       this.#quietUntilMs =
         realClock.nowMs() + pauseAfter(++this.#refusals, this.#address.endpoints.length, nodeRandom)
+    else if (this.#hasPeers === false)
+      this.#quietUntilMs = realClock.nowMs() + REDIAL_DELAY_MS * (0.5 + nodeRandom.float())
     const failure = isOutage ? turnedAway(error) : error
     for (const stream of this.#waiting.keys()) stream.abort(failure)
   }

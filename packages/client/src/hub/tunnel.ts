@@ -84,6 +84,16 @@ export class Tunnel {
     this.#bind(this.#lastId, stream)
   }
 
+  /** All frames that `send` causes share one system call. */
+  inOneWrite(send: () => void): void {
+    this.#socket.cork()
+    try {
+      send()
+    } finally {
+      this.#socket.uncork()
+    }
+  }
+
   /** Sends what was written, but does not keep the process alive for a peer that reads nothing. */
   end(): void {
     this.#socket.unref().destroySoon()

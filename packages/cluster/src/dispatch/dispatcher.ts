@@ -105,7 +105,8 @@ export class Dispatcher<Write> {
   addWorker(workerId: string, endpoint: Endpoint, registered?: RegisteredWorker): void {
     const { leases } = this.#options
     if (registered?.presence.holdsLease !== true) leases.step({ type: 'left', nodeId: workerId })
-    else if (this.holdings.isFinding) leases.step({ type: 'found', nodeId: workerId })
+    else if (this.holdings.isFinding)
+      leases.step({ type: 'found', nodeId: workerId, incarnation: registered.presence.incarnation })
     this.step({ type: 'workerFound', workerId, registered })
     this.links.add(workerId, endpoint, registered?.presence)
   }
@@ -192,7 +193,8 @@ export class Dispatcher<Write> {
   #onLinked(nodeId: string, introduction: WorkerIntroduction): void {
     const node = this.#admit(nodeId, describeNode(nodeId, introduction), introduction.held)
     const pools = introduction.pools?.map(pool => this.#admit(nodeId, describePool(nodeId, pool), pool.held))
-    this.#options.leases.step({ type: introduction.holdsLease === true ? 'linked' : 'left', nodeId })
+    const { holdsLease, incarnation } = introduction
+    this.#options.leases.step({ type: holdsLease === true ? 'linked' : 'left', nodeId, incarnation })
     this.#link({ ...node, pools: pools ?? [] })
     this.aborts.onChange(nodeId)
   }

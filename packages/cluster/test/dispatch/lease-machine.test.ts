@@ -168,3 +168,29 @@ test('lease record - is ignored if any part is damaged', () => {
     expect(decode({ terms })).toBeUndefined()
   expect([decode({ lapsed: [1] }), decode({ graced: 1 })]).toEqual([undefined, undefined])
 })
+
+test('lease machine - extends only the lease of the known process, and only until it is given up', () => {
+  const { machine, step, passTo } = leader()
+  step({ type: 'found', nodeId: 'a', incarnation: 'first' })
+  expect(machine.mayExtend('a', 'first')).toBe(true)
+  expect([machine.mayExtend('a', 'second'), machine.mayExtend('b', 'first')]).toEqual([false, false])
+  step({ type: 'linked', nodeId: 'a', incarnation: 'second' })
+  passTo(14_999)
+  expect([machine.mayExtend('a', 'first'), machine.mayExtend('a', 'second')]).toEqual([false, true])
+  passTo(15_000)
+  expect(machine.mayExtend('a', 'second')).toBe(false)
+})
+
+test('lease machine - an extension needs a write, and ends neither a grace period nor a silence', () => {
+  const { machine, step, passTo } = leader({ record: { ...NO_LEASES, graced: ['a'] } })
+  const extend = () => typesOf(step({ type: 'extended', nodeId: 'a', sentAt: [0, 0] }))
+  step({ type: 'found', nodeId: 'a', incarnation: 'first' })
+  expect([extend(), typesOf(step({ type: 'written' }))]).toEqual([['write'], ['answer']])
+  passTo(10_000)
+  extend()
+  expect([machine.heardAtMsOf('a'), machine.hasGrace('a'), machine.isSilent('a')]).toEqual([
+    10_000,
+    true,
+    true,
+  ])
+})

@@ -26,3 +26,15 @@ test('a grace period ends with the answer of a later leader, and not of the stop
   state.onAnswer({ type: 'renewed', sentAt: [0, 0], leaseMs: 10_000, queues: [] }, 2n)
   expect(state.hasGrace).toBe(false)
 })
+
+test.for([
+  ['a running lease', 5_000, 9_999, 4_001],
+  ['no lease that has run out', 5_000, 10_000, 0],
+  ['no lease that lasts longer anyway', 500, 2_000, 8_000],
+] as const)('lease state - an extension changes %s', ([, sentAtMs, nowMs, leftMs]) => {
+  const state = new LeaseState()
+  const sentAt = ms => ({ type: 'renewed', sentAt: [ms, ms], leaseMs: 10_000, queues: [] }) as const
+  state.onAnswer(sentAt(1_000), 1n)
+  state.extend(sentAt(sentAtMs), [nowMs, nowMs])
+  expect(state.leftMs([nowMs, nowMs])).toBe(leftMs)
+})

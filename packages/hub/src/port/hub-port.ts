@@ -1,9 +1,12 @@
 import { createServer as createHttpServer } from 'node:http'
 import { createServer, type Socket } from 'node:net'
 import { answerProbe, listenWith, type Clock, type Endpoint, type Listener, type Timer } from '@conclave/core'
+import type { Intake } from './intake.ts'
 
 /** The first byte of a TLS handshake. No HTTP method begins with it. */
 const TLS_HANDSHAKE = 0x16
+/** A `ClientHello` with post-quantum keys has about 2 KiB. */
+export const MAX_CLIENT_HELLO_BYTES = 16 * 1024
 /** The length of ZooKeeper's handshake. Old clients omit its last byte. */
 const ZOOKEEPER_HANDSHAKES = [44, 45]
 /** A connection that has shown no secret ends after this time. So does a prober's. */
@@ -12,6 +15,7 @@ const STRANGER_MS = 10_000
 export const MAX_STRANGERS = 2_048
 
 export interface PortOwner {
+  readonly intake: Intake
   readonly isReady: () => boolean
   /** Call `onAdmitted` when the client has shown a secret. */
   onTls(socket: Socket, onAdmitted: () => void): void
@@ -35,6 +39,7 @@ export async function openPort(endpoint: Endpoint, clock: Clock, owner: PortOwne
     if (!answerProbe(owner, request, response)) response.writeHead(404).end()
   })
   const server = createServer({ noDelay: true }, socket => {
+    owner.intake.onAccepted()
     const [oldest] = strangers.keys()
     if (strangers.size === MAX_STRANGERS) forget(oldest!).destroy()
     strangers.set(
@@ -44,7 +49,7 @@ export async function openPort(endpoint: Endpoint, clock: Clock, owner: PortOwne
     socket.on('error', () => {}).once('close', () => forget(socket))
     socket.once('data', (first: Buffer) => {
       if (first[0] === TLS_HANDSHAKE)
-        return unlessAbandoned(socket, first, () => owner.onTls(socket, () => forget(socket)))
+        return awaitTurn(socket, first, owner.intake, () => owner.onTls(socket, () => forget(socket)))
       if (!hasSeenZooKeeper && first.length >= 4 && ZOOKEEPER_HANDSHAKES.includes(first.readInt32BE())) {
         hasSeenZooKeeper = true
         owner.onZooKeeperClient?.({ host: socket.remoteAddress ?? '', port: socket.remotePort ?? 0 })
@@ -65,18 +70,21 @@ export async function openPort(endpoint: Endpoint, clock: Clock, owner: PortOwne
 }
 
 /**
- * Reads on for one turn of the event loop, to see whether the client has given up. After a restart, handshakes
- * with such clients would make all those behind them give up too.
+ * Keeps reading while the handshake waits, and for at least one turn of the event loop, to see whether the client
+ * gives up. After a restart, handshakes with such clients would make all those behind them give up too.
  */
-function unlessAbandoned(socket: Socket, first: Buffer, proceed: () => void): void {
-  // More data shows a client that still sends.
-  const decide = (more: Buffer = Buffer.alloc(0)): void => {
-    clearImmediate(turn)
-    socket.off('data', decide)
+function awaitTurn(socket: Socket, first: Buffer, intake: Intake, proceed: () => void): void {
+  let received = Buffer.alloc(0)
+  const collect = (more: Buffer): void => {
+    received = Buffer.concat([received, more])
+    if (received.length > MAX_CLIENT_HELLO_BYTES) socket.destroy()
+  }
+  const start = (): void => {
     if (!socket.readable) return
-    socket.pause().unshift(Buffer.concat([first, more]))
+    socket.off('data', collect).pause().unshift(received)
     proceed()
   }
-  let turn = setImmediate(() => void (turn = setImmediate(decide)))
-  socket.on('data', decide)
+  collect(first)
+  socket.on('data', collect)
+  setImmediate(() => socket.readable && socket.once('close', intake.addHandshake(start)))
 }

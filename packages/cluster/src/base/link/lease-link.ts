@@ -5,8 +5,8 @@ import type { Greeting } from './messages.ts'
 
 const RENEWALS_PER_LEASE = 20
 /**
- * The longest pause between two renewals. It costs no traffic, because an idle tunnel would send a ping after
- * this time anyway.
+ * The longest renewal interval, unless the offer names one. It costs three hubs no traffic, because an idle tunnel
+ * would send a ping after this time anyway.
  */
 const MAX_RENEWAL_MS = 700
 
@@ -31,7 +31,7 @@ export class LeaseLink {
     this.#clock = clock
     this.#handler = handler
     this.#term = offer.term
-    this.#everyMs = Math.min(offer.leaseMs / RENEWALS_PER_LEASE, MAX_RENEWAL_MS)
+    this.#everyMs = offer.intervalMs ?? Math.min(offer.leaseMs / RENEWALS_PER_LEASE, MAX_RENEWAL_MS)
     this.#link = new Link(connection, clock, {
       onConnect: () => {
         this.#link.send({ type: 'dialed', ticket: offer.ticket } satisfies Greeting)

@@ -12,6 +12,8 @@ export interface LeaseOffer {
   /** Names the leader's term. A hub may pass the link to the next leader, for which the ticket means something else. */
   readonly term: string
   readonly leaseMs: number
+  /** The renewal interval. 0.6.0 workers ignore it. */
+  readonly intervalMs?: number | undefined
 }
 
 export interface LeaseTerms {
@@ -29,6 +31,14 @@ export interface LeaseRequest {
   readonly hasGrace: boolean
   /** No answer has arrived since the previous request. Workers before 0.7.0 never set this. */
   readonly isUnanswered?: true | undefined
+}
+
+/** Renews the running lease of a worker that has no link. Leaders before 0.7.0 ignore it. */
+export interface ExtensionRequest {
+  readonly type: 'extend'
+  readonly workerId: string
+  readonly incarnation: string
+  readonly sentAt: Moment
 }
 
 export type LeaseAnswer =

@@ -3,7 +3,7 @@ import type { AttemptEnd } from '../tasks/outcome.ts'
 import type { AttemptLog, TaskEvent } from '../tasks/task-event.ts'
 import type { WaitTarget } from '../tasks/task-wait.ts'
 import type { NodeReport } from '../members/node-report.ts'
-import type { LeaseOffer } from './lease-messages.ts'
+import type { ExtensionRequest, LeaseOffer } from './lease-messages.ts'
 import type { Moment } from './moment.ts'
 
 /** While tasks wait for other tasks, a worker has at most twice its slots in running attempts, plus this many for nested waits. */
@@ -156,6 +156,7 @@ export type Greeting =
   | { readonly type: 'offer'; readonly workerId: string }
   /** On an offered link: a caller waits for this node. It opens a further link with `dialed`, which the leader joins to the caller's. */
   | { readonly type: 'dial' | 'dialed'; readonly ticket: number }
+  | ExtensionRequest
   /** Asks which node this is. */
   | { readonly type: 'identify' }
   /** Asks whether a process still runs on this node's host. */

@@ -1,5 +1,7 @@
+import { TypedEmitter } from '@conclave/core'
 import type { NodeReport } from '../members/node-report.ts'
 import type { TaskEvent } from '../tasks/task-event.ts'
+import type { ExtensionRequest } from './lease-messages.ts'
 import { passingTo, type LinkEnd, type LinkHandler } from './link.ts'
 import type { Greeting, GreetingAnswer, WorkerMessage } from './messages.ts'
 import { OwnLink } from './own-link.ts'
@@ -31,6 +33,8 @@ interface Offer {
 
 /** The links that nodes without a port have opened to this node. Each waits until this node leads, and claims it. */
 export class OfferedLinks implements Forwarder {
+  /** Only a leader listens. The workers repeat their requests. */
+  readonly events = new TypedEmitter<{ extension: { request: ExtensionRequest; link: LinkEnd } }>()
   readonly #relay: Relay
   readonly #own: OwnWorker | undefined
   readonly #offers = new Map<string, Offer>()

@@ -2,7 +2,7 @@ import type { Clock, Connection } from '@conclave/core'
 import type { HostProcess, SharedSession, Testimony } from '../members/member-process.ts'
 import type { NodeReport } from '../members/node-report.ts'
 import { CONCLAVE_VERSION } from '../members/version.ts'
-import type { LeaseOffer } from './lease-messages.ts'
+import type { ExtensionRequest, LeaseOffer } from './lease-messages.ts'
 import { LinkError, type LinkEnd, type LinkHandler, type UnstartedLink } from './link.ts'
 import type {
   Greeting,
@@ -22,6 +22,7 @@ export interface WorkerLinkOptions {
   readonly greeting?: Greeting | undefined
   readonly onDial?: ((ticket: number) => void) | undefined
   readonly forwarder?: Forwarder | undefined
+  readonly onExtension?: ((request: ExtensionRequest, link: LinkEnd) => void) | undefined
   /** Identifies this process. */
   readonly incarnation: string
   /** The node's present session. */
@@ -139,6 +140,8 @@ export class WorkerLink {
       case 'dialed':
         this.#service = this.#options.forwarder?.join(message.ticket, this.#link) ?? this.#ended()
         return
+      case 'extend':
+        return this.#options.onExtension?.(message, this.#link)
       case 'hello':
         return this.#onHello(message)
       case 'use':

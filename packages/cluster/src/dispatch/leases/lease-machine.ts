@@ -40,10 +40,12 @@ export interface LeaseMachineOptions {
 
 export type LeaseEvent =
   /** The worker was in the registry at the start of the term, so it may have a lease of an earlier leader. */
-  | { readonly type: 'found'; readonly nodeId: string }
+  | { readonly type: 'found'; readonly nodeId: string; readonly incarnation?: string }
   /** All workers of earlier leaders are found. */
   | { readonly type: 'allFound' }
-  | { readonly type: 'linked'; readonly nodeId: string }
+  | { readonly type: 'linked'; readonly nodeId: string; readonly incarnation?: string }
+  /** A worker without a link asks for a renewal. Check `mayExtend` first. */
+  | { readonly type: 'extended'; readonly nodeId: string; readonly sentAt: Moment }
   | { readonly type: 'asked'; readonly nodeId: string; readonly request: LeaseRequest }
   /** The link for the renewals has ended, so its request needs no answer. */
   | { readonly type: 'unlinked'; readonly nodeId: string }
@@ -69,6 +71,7 @@ export type LeaseEffect =
   | { readonly type: 'silence'; readonly nodeId: string }
 
 interface Holder {
+  incarnation?: string | undefined
   heardAtMs: number
   /** The latest request without an answer. */
   sentAt?: Moment | undefined
@@ -140,6 +143,11 @@ export class LeaseMachine implements Machine<LeaseEvent, LeaseEffect> {
     return this.#holders.get(nodeId)?.isSilent === true
   }
 
+  /** Only a process that has never lost its tasks may renew without naming them. */
+  mayExtend(nodeId: string, incarnation: string): boolean {
+    return this.#holders.get(nodeId)?.incarnation === incarnation && !this.#lapsed.has(nodeId)
+  }
+
   hasGrace(nodeId: string): boolean {
     return this.#graced.has(nodeId)
   }
@@ -194,14 +202,22 @@ export class LeaseMachine implements Machine<LeaseEvent, LeaseEffect> {
   #handle(event: LeaseEvent & { readonly nowMs: number }): void {
     switch (event.type) {
       case 'found':
-        return this.#found(event.nodeId, event.nowMs)
+        return this.#found(event.nodeId, event.incarnation, event.nowMs)
       case 'allFound':
         for (const ids of [this.#graced, this.#lapsed])
           for (const nodeId of ids.keys()) if (!this.#holders.has(nodeId)) ids.delete(nodeId)
         return
       case 'linked':
         if (this.#holders.size <= MAX_EAGER_HOLDERS) this.#writeAtMs = 0
-        return void this.#hear(event.nodeId, event.nowMs)
+        this.#hear(event.nodeId, event.nowMs).incarnation = event.incarnation
+        return
+      case 'extended':
+        // An extension ends no grace period. It proves nothing about the worker's link, so it ends no silence.
+        return this.#asked(
+          event.nodeId,
+          { sentAt: event.sentAt, hasGrace: true, isUnanswered: true },
+          event.nowMs,
+        )
       case 'asked':
         return this.#asked(event.nodeId, event.request, event.nowMs)
       case 'unlinked': {
@@ -225,12 +241,12 @@ export class LeaseMachine implements Machine<LeaseEvent, LeaseEffect> {
     }
   }
 
-  #found(nodeId: string, nowMs: number): void {
+  #found(nodeId: string, incarnation: string | undefined, nowMs: number): void {
     const { record, memory, officeAtMs } = this.#options
     const silentMs = this.#lapsed.get(nodeId) ?? 0
     const rememberedMs = record?.by === memory.id ? memory.heardAtMs.get(nodeId) : undefined
     const heardAtMs = Math.min(officeAtMs - silentMs, rememberedMs ?? Infinity)
-    this.#holders.set(nodeId, { heardAtMs })
+    this.#holders.set(nodeId, { incarnation, heardAtMs })
     if (silentMs > 0) this.#checkAtMs = nowMs
   }
 
@@ -240,7 +256,13 @@ export class LeaseMachine implements Machine<LeaseEvent, LeaseEffect> {
     const answeredAtMs = isUnanswered ? known?.answeredAtMs : undefined
     const isSilent = nowMs - (answeredAtMs ?? nowMs) >= SILENT_MS
     if (isSilent !== this.isSilent(nodeId)) this.#effects.push({ type: 'silence', nodeId })
-    const holder = { heardAtMs: nowMs, sentAt: known?.sentAt, answeredAtMs, isSilent }
+    const holder = {
+      incarnation: known?.incarnation,
+      heardAtMs: nowMs,
+      sentAt: known?.sentAt,
+      answeredAtMs,
+      isSilent,
+    }
     this.#holders.set(nodeId, holder)
     return holder
   }
@@ -252,7 +274,11 @@ export class LeaseMachine implements Machine<LeaseEvent, LeaseEffect> {
     this.#effects.push({ type: 'answer', nodeId, sentAt, terms: this.#granted! })
   }
 
-  #asked(nodeId: string, { sentAt, hasGrace, isUnanswered }: LeaseRequest, nowMs: number): void {
+  #asked(
+    nodeId: string,
+    { sentAt, hasGrace, isUnanswered }: Omit<LeaseRequest, 'type' | 'term'>,
+    nowMs: number,
+  ): void {
     const holder = this.#hear(nodeId, nowMs, isUnanswered)
     // A request without a grace ends the worker's grace, except while the hub stops. The worker may then have
     // sent it before the grace arrived.

@@ -2,6 +2,7 @@ import { deferred, MachineRunner, orAborted, abortAfter, type Deferred } from '@
 import {
   DEFAULT_LEASE_MS,
   leaseMsOf,
+  type ExtensionRequest,
   type LeaseAnswer,
   type LeaseOffer,
   type LeaseRequest,
@@ -30,9 +31,11 @@ import { decodeLeaseRecord, type LeaseRecord } from './lease-record.ts'
  * later.
  */
 const CONFIRM_MS = SILENT_MS
+/** Renewals are most of what an idle worker costs a single hub. */
+const SINGLE_HUB_INTERVAL_MS = 1_000
 
 export interface LeasesOptions extends Term {
-  readonly offers?: Pick<OfferedLinks, 'expect'> | undefined
+  readonly offers?: Pick<OfferedLinks, 'expect' | 'events'> | undefined
   /** Default: the earlier leader's lease. Only a hub has this setting. */
   readonly leaseMs?: number | undefined
   /** The hub's `--worker-timeout`. No lease outlasts it, because the hub then drops a silent worker. */
@@ -61,6 +64,8 @@ export class Leases {
   readonly #officeAtMs: number
   readonly #term: string
   readonly #renewals = new Map<string, Renewals>()
+  /** The links of the extension requests that await their answers. */
+  readonly #extensions = new Map<string, LinkEnd>()
   readonly #announced = deferred<void>()
   /** The workers that have a durable grace, and have not confirmed it. */
   readonly #unconfirmed = new Map<string, Deferred<void>>()
@@ -68,6 +73,7 @@ export class Leases {
   readonly #warned = new Map<string, number>()
   #record: LeaseRecord | undefined
   #hasZnode = false
+  #unsubscribe: (() => void) | undefined
   #machine!: LeaseMachine
   #runner: MachineRunner<LeaseEvent, LeaseEffect> | undefined
 
@@ -94,7 +100,7 @@ export class Leases {
 
   /** Call this when the queues are loaded. */
   start(): void {
-    const { platform, lease, nodeId, leaseMemory } = this.#options
+    const { platform, lease, nodeId, leaseMemory, offers } = this.#options
     const leaseMs = this.#options.leaseMs ?? this.#record?.terms.leaseMs ?? DEFAULT_LEASE_MS
     this.#machine = new LeaseMachine({
       record: this.#record,
@@ -107,9 +113,11 @@ export class Leases {
       run: effect => this.#perform(effect),
       wakeEvent: () => ({ type: 'woke' }),
     })
+    this.#unsubscribe = offers?.events.on('extension', ({ request, link }) => this.#extend(request, link))
   }
 
   step(event: LeaseEvent & { readonly type: 'found' | 'allFound' | 'linked' | 'left' }): void {
+    if (event.type !== 'allFound') this.#extensions.delete(event.nodeId)
     this.#runner?.step(event)
   }
 
@@ -142,7 +150,10 @@ export class Leases {
     if (expected === undefined) return undefined
     const renewals: Renewals = { cancel: expected.cancel }
     this.#renewals.set(nodeId, renewals)
-    return { ticket: expected.ticket, term: this.#term, leaseMs: this.#machine.offeredMs }
+    const leaseMs = this.#machine.offeredMs
+    const isSlow = this.#options.nodeId === HUB_NODE_ID && leaseMs >= DEFAULT_LEASE_MS
+    const intervalMs = isSlow ? SINGLE_HUB_INTERVAL_MS : undefined
+    return { ticket: expected.ticket, term: this.#term, leaseMs, intervalMs }
   }
 
   withdraw(nodeId: string): void {
@@ -171,6 +182,7 @@ export class Leases {
 
   close(): void {
     if (this.#runner === undefined) return
+    this.#unsubscribe?.()
     this.#runner.close()
     this.#machine.remember()
     for (const nodeId of this.#renewals.keys()) this.withdraw(nodeId)
@@ -206,12 +218,21 @@ export class Leases {
     this.#runner!.step({ type: 'asked', nodeId, request })
   }
 
+  #extend({ workerId: nodeId, incarnation, sentAt }: ExtensionRequest, link: LinkEnd): void {
+    if (!this.#machine.mayExtend(nodeId, incarnation)) return
+    this.#extensions.set(nodeId, link)
+    this.#runner!.step({ type: 'extended', nodeId, sentAt })
+  }
+
   #perform(effect: LeaseEffect): void {
     switch (effect.type) {
       case 'write':
         return void this.#write(effect.record).catch(this.#options.onFailure)
-      case 'answer':
-        return this.#send(effect.nodeId, { type: 'renewed', sentAt: effect.sentAt, ...effect.terms })
+      case 'answer': {
+        const link = this.#extensions.get(effect.nodeId) ?? this.#renewals.get(effect.nodeId)?.link
+        this.#extensions.delete(effect.nodeId)
+        return link?.send({ type: 'renewed', sentAt: effect.sentAt, ...effect.terms } satisfies LeaseAnswer)
+      }
       case 'grace':
         for (const nodeId of effect.nodeIds) {
           this.#unconfirmed.set(nodeId, deferred())

@@ -273,3 +273,5 @@ const PAYLOAD = record({}, { queues: SERVED, presence: PRESENCE, codeVersion: te
 export function isRegistration(payload: unknown): boolean {
   return isWorkerPayload(payload) && PAYLOAD(payload)
 }
+
+export const isExtension: Shape = record({ workerId: text, incarnation: text, sentAt: tuple(number, number) })

@@ -11,7 +11,7 @@ import {
   type Request,
 } from '../../queues/model/messages.ts'
 import type { Search } from '../../queues/model/questions.ts'
-import { isProducerMessage, isRequest, isWorkerMessage } from '../protocol/message-shapes.ts'
+import { isExtension, isProducerMessage, isRequest, isWorkerMessage } from '../protocol/message-shapes.ts'
 import { forbidden, hasScope, queueRefusal, scopeRefusal } from '../protocol/scopes.ts'
 import { actorOf } from './actor.ts'
 import { checkAdds } from './check-adds.ts'
@@ -53,11 +53,13 @@ export class LinkGuard {
       this.#role = 'producer'
       return { ...greeting, nodeId: this.#leaderId }
     }
-    if (greeting.type !== 'offer' && greeting.type !== 'dialed')
+    if (greeting.type !== 'offer' && greeting.type !== 'dialed' && greeting.type !== 'extend')
       throw forbidden(this.#grant, 'belongs to no node')
     refuse(scopeRefusal(this.#grant, 'work', 'running tasks'))
     this.#demand(greeting.type !== 'offer' || typeof greeting.workerId === 'string', greeting)
-    this.#role = 'worker'
+    // An extension gives the link no role, so each further message is checked as a greeting.
+    if (greeting.type === 'extend') this.#demand(isExtension(greeting), greeting)
+    else this.#role = 'worker'
     return greeting
   }
 

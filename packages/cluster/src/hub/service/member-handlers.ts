@@ -1,12 +1,13 @@
 import { isCount, UsageError } from '@conclave/core'
 import { registryWithoutProviders } from '@conclave/discovery'
+import { childPath } from '@conclave/protocol'
 import { Candidates } from '../../base/members/candidates.ts'
 import { PartitionTokens } from '../../partitions/partition-tokens.ts'
 import { DirectRoute } from '../../queues/client/direct-route.ts'
 import type { QueueSource } from '../../queues/client/leader-connection.ts'
 import { MAX_BLOCK_IDS } from '../../queues/client/registration.ts'
 import { inputOwnerOf } from '../../storage/values/queued-owner.ts'
-import { HUB_NODE_ID, WORKERS_SERVICE, type ClusterLayout } from '../../base/znodes/layout.ts'
+import { HUB_NODE_ID, WORKERS_SERVICE } from '../../base/znodes/layout.ts'
 import { untilAnswered } from '../../base/znodes/until-answered.ts'
 import { isRegistration } from '../protocol/message-shapes.ts'
 import type { HandlersOf, HubCall } from './requests.ts'
@@ -36,7 +37,7 @@ export function memberHandlers(
       return routeOf(call).beginUpload(owner, call.signal)
     },
     async 'queues.release'(call, name) {
-      if (await ownsProducer(call, layout, name)) routeOf(call).release(name)
+      if (await owns(call, layout.queues.producer(name))) routeOf(call).release(name)
     },
     async 'worker.register'(call, { id = '', address, payload }) {
       if (!isRegistration(payload)) throw new UsageError('the description of the worker is malformed')
@@ -59,7 +60,10 @@ export function memberHandlers(
       const { workers } = call.seat()
       const registering = workers.get(id)
       workers.delete(id)
-      await (await registering)?.unregister()
+      if (registering !== undefined) return (await registering).unregister()
+      // The worker has registered through an earlier connection, and closes before it has done so again.
+      const path = childPath(layout.workers, id)
+      if (await owns(call, path)) await call.seat().zk.delete(path)
     },
     'worker.officeToken': () => candidates.officeToken(),
     async 'partition.token'({ signal }, { path }) {
@@ -70,12 +74,8 @@ export function memberHandlers(
   }
 }
 
-/** Whether the caller's seat has created the znode of this producer or upload. */
-async function ownsProducer(
-  { seat }: HubCall,
-  layout: ClusterLayout,
-  name: number | string,
-): Promise<boolean> {
+/** Whether the caller's seat has created this znode. */
+async function owns({ seat }: HubCall, path: string): Promise<boolean> {
   const { zk } = seat()
-  return (await zk.exists(layout.queues.producer(name)))?.ephemeralOwner === zk.sessionId
+  return (await zk.exists(path))?.ephemeralOwner === zk.sessionId
 }

@@ -38,6 +38,8 @@ export type HandlersOf<Topic extends string> = ProcedureHandlers<Extract<Procedu
 
 /** These requests bring new work of any size. */
 const GROWING: readonly ProcedureName[] = ['job.submit', 'queues.upload']
+/** Each connection makes these requests, and they write no audit line. Tracking their actor would slow down every promise. */
+const UNAUDITED = /^(worker|queues)\./
 const ROOM_POLL_MS = 250
 
 export interface RequestService {
@@ -86,10 +88,11 @@ export async function serveRequest(
       if (name === 'resume') return resumable.resume(keyOf(args[0]), exchange.signal)
       const handle = handlers[name] as (call: HubCall, ...args: unknown[]) => Promise<unknown>
       const makeRoom = (bytes: number): Promise<void> => budget.admitResult(bytes, exchange.signal)
-      const work = (signal: AbortSignal): Promise<unknown> =>
-        actingDuring(actorOf(visitor.grant, by), () =>
-          handle({ ...callOf(exchange, visitor, checkRoom), signal, makeRoom }, ...args),
-        )
+      const work = (signal: AbortSignal): Promise<unknown> => {
+        const act = async (): Promise<unknown> =>
+          handle({ ...callOf(exchange, visitor, checkRoom), signal, makeRoom }, ...args)
+        return UNAUDITED.test(name) ? act() : actingDuring(actorOf(visitor.grant, by), act)
+      }
       return id === undefined ? work(exchange.signal) : resumable.run(keyOf(id), exchange.signal, work)
     }
     isKept = name === 'resume' || id !== undefined

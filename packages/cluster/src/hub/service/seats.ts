@@ -14,6 +14,8 @@ const ESTABLISH_MS = 10_000
 /** The session that a hub keeps for one connection of an application. */
 export interface HeldSeat {
   readonly zk: ZooKeeper
+  /** Whether the session is older than this object. */
+  readonly isResumed?: boolean
   /** The streams of the application and of its watchdog. */
   readonly streams: Set<TunnelStream>
   /** By the id of the node. */
@@ -26,6 +28,8 @@ export interface HubVisitor {
   /** Returns why the hub takes no new work now. The present work goes on, and makes room. */
   readonly whyFull?: () => string | undefined
   hasSeatStream?: boolean
+  /** Whether a worker extends its lease in this tunnel, which needs no seat. */
+  extendsLease?: boolean
   seat?: HeldSeat | undefined
 }
 
@@ -137,7 +141,8 @@ export class Seats {
       return this.#connect(undefined)
     })
     const key = keyOf(shareSession(zk.session))
-    const seat: HeldSeat = { zk, streams: new Set(), workers: new Map() }
+    const isResumed = session?.sessionId === shareSession(zk.session).sessionId
+    const seat: HeldSeat = { zk, isResumed, streams: new Set(), workers: new Map() }
     // Two clients would take the session from each other for ever.
     void this.#held.get(key)?.zk.detach()
     this.#held.set(key, seat)

@@ -124,6 +124,7 @@ export class NodeLinks {
         workerId: nodeId,
         greeting: dialed?.greeting,
         forwarder: this.offers,
+        onExtension: (request, from) => this.offers.events.emit('extension', { request, link: from }),
         onDial: dialed && (ticket => this.#dial(dialed.endpoint, ticket)),
         incarnation: worker.incarnation,
         session,

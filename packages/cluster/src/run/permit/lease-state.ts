@@ -69,6 +69,16 @@ export class LeaseState {
     if (leaderToken > Atomics.load(this.#graceToken, 0)) this.dropGrace()
   }
 
+  /**
+   * Applies an answer that came without a link. It cannot revive a lease, because the tasks may have moved. It cannot
+   * shorten a lease either, which the watchdog may have renewed since.
+   */
+  extend(answer: LeaseAnswer & { readonly type: 'renewed' }, now: Moment): void {
+    const leftMs = this.leftMs(now)
+    if (leftMs > 0 && usableMs(answer.leaseMs) - elapsedMs(answer.sentAt, now) > leftMs)
+      this.onAnswer(answer, NO_GRACE)
+  }
+
   dropGrace(): void {
     Atomics.store(this.#graceToken, 0, NO_GRACE)
   }

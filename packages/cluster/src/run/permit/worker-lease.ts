@@ -1,4 +1,5 @@
-import type { Clock, Connection, Timer } from '@conclave/core'
+import type { Connection, Timer } from '@conclave/core'
+import { LeaseExtender, type ExtenderPorts } from '../../base/link/lease-extender.ts'
 import { LeaseLink } from '../../base/link/lease-link.ts'
 import type { LeaseOffer } from '../../base/link/lease-messages.ts'
 import { momentOf, type Moment } from '../../base/link/moment.ts'
@@ -13,8 +14,7 @@ const MAX_LOOK_MS = 1_000
 /** How often a worker without a lease looks for longer leases that have ended too. */
 const LAPSED_LOOK_MS = 100
 
-export interface WorkerLeasePorts {
-  readonly clock: Clock
+export interface WorkerLeasePorts extends ExtenderPorts {
   /** Opens a further link to the leader. */
   readonly connect: () => Connection
   /** Resolves when the registry shows `isOffered`. */
@@ -46,6 +46,7 @@ export class WorkerLease {
   #isBinding = true
   #wasValid = false
   #linked: Linked | undefined
+  #extender: LeaseExtender | undefined
   #timer: Timer | undefined
 
   constructor(ports: WorkerLeasePorts) {
@@ -66,6 +67,7 @@ export class WorkerLease {
   onLeader(link: Linked['link'], leaderToken: bigint, offer: LeaseOffer | undefined): void {
     const { clock, connect } = this.#ports
     this.#linked?.renewals?.close()
+    this.#extender?.close()
     const renewals =
       offer &&
       new LeaseLink(connect(), clock, offer, {
@@ -90,11 +92,15 @@ export class WorkerLease {
     if (link !== this.#linked?.link) return
     this.#linked.renewals?.close()
     this.#linked = undefined
+    if (!this.#isBinding || !this.#wasValid || this.state.hasGrace) return
+    this.#extender = new LeaseExtender(this.#ports, answer => this.state.extend(answer, this.#now))
   }
 
   close(): void {
     this.#timer?.cancel()
+    this.#extender?.close()
     this.#linked?.renewals?.close()
+    this.#linked = undefined
   }
 
   get #now(): Moment {
@@ -128,6 +134,7 @@ export class WorkerLease {
     const delayMs = leftMs > 0 ? Math.min(Math.ceil(leftMs), MAX_LOOK_MS) : LAPSED_LOOK_MS
     this.#timer = this.#ports.clock.setTimer(delayMs, () => this.#look(), { unref: true })
     if (leftMs <= 0) this.onLapse?.(this.left)
+    if (hasEnded) this.#extender?.close()
     if (!hasEnded || this.#linked?.renewals === undefined) return
     // The link may still deliver tasks that the leader has given to others since.
     const { link } = this.#linked

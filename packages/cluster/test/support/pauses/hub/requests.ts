@@ -35,9 +35,10 @@ export function toPeer(host: Host, connection: Connection): Connection {
 
 /** Returns as much of a socket as a tunnel uses. Its requests have names such as `open seat` and `tunnel.welcome`. */
 export function socketOf(host: Host, connection: Connection): Socket {
-  let corked: Buffer[] | undefined
+  const corked: Buffer[] = []
+  let corks = 0
   const write = (frames: Buffer): boolean => {
-    if (corked !== undefined) return corked.push(frames) > 0
+    if (corks > 0) return corked.push(frames) > 0
     const payload = frames.subarray(Frame.headBytes)
     const type = frames[4] === Frame.data ? typeOf(payload) : undefined
     const request = frames[4] === Frame.open ? `open ${payload.toString()}` : type && `tunnel.${type}`
@@ -49,11 +50,9 @@ export function socketOf(host: Host, connection: Connection): Socket {
     remoteAddress: connection.remote.host,
     writableLength: 0,
     write,
-    cork: () => (corked = []),
+    cork: () => corks++,
     uncork() {
-      const held = corked!
-      corked = undefined
-      held.forEach(write)
+      if (--corks === 0) corked.splice(0).forEach(write)
     },
     destroy: () => connection.destroy(),
     destroySoon: () => connection.end(),

@@ -77,6 +77,8 @@ export class SimulatedHub {
   host!: Host
   /** The key and the secrets of the next start. */
   access: AccessRecord = ACCESS
+  /** Acts as a crowded hub: each stream that can wait does so for this long. */
+  deferMs = 0
   readonly #world: Hosts
   readonly #options: Partial<HubServiceOptions>
   readonly #links = new Set<TunnelStream>()
@@ -212,7 +214,9 @@ export class SimulatedHub {
       onStream: (name, stream, visitor) => {
         if (name === 'zookeeper') return join(stream, network.connect(server))
         if (name === 'link') this.#links.add(stream)
-        parts.service!.accept(name, stream, visitor)
+        const accept = () => parts.service!.accept(name, stream, visitor)
+        if (this.deferMs > 0 && parts.service!.canDefer(name, visitor)) clock.setTimer(this.deferMs, accept)
+        else accept()
       },
     }))
     await network.listen({ host: this.name, port: Port.applications }, connection =>

@@ -1,0 +1,68 @@
+import type { Clock, Connection, Timer } from '@conclave/core'
+import type { ExtensionRequest, LeaseAnswer } from './lease-messages.ts'
+import { Link } from './link.ts'
+import { momentOf } from './moment.ts'
+
+/** Shorter than the dialer's pause, so that the stream is waiting when the next tunnel opens. */
+const CONNECT_DELAY_MS = 200
+/** The interval is long after an answer, because the hub is still busy with the other workers. */
+const INTERVAL_MS = { unanswered: 1_000, answered: 4_000 }
+
+export interface ExtenderPorts {
+  readonly clock: Clock
+  /** Returns `undefined` while the hub is connected, because the worker then links at once. */
+  readonly connectForExtension: () => Connection | undefined
+  readonly identity: () => Pick<ExtensionRequest, 'workerId' | 'incarnation'>
+}
+
+/** Keeps a lease running between two links. That takes one round trip in a new tunnel, and needs no seat. */
+export class LeaseExtender {
+  readonly #ports: ExtenderPorts
+  readonly #onAnswer: (answer: LeaseAnswer & { readonly type: 'renewed' }) => void
+  #link: Link | undefined
+  #timer: Timer | undefined
+  #isClosed = false
+
+  constructor(ports: ExtenderPorts, onAnswer: (answer: LeaseAnswer & { readonly type: 'renewed' }) => void) {
+    this.#ports = ports
+    this.#onAnswer = onAnswer
+    this.#connectSoon()
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#timer?.cancel()
+    this.#link?.destroy()
+  }
+
+  #connectSoon(): void {
+    this.#plan(CONNECT_DELAY_MS, () => this.#connect())
+  }
+
+  #connect(): void {
+    const connection = this.#ports.connectForExtension()
+    if (connection === undefined) return this.#connectSoon()
+    this.#link = new Link(connection, this.#ports.clock, {
+      onConnect: () => this.#ask(),
+      onMessage: header => {
+        const answer = header as LeaseAnswer
+        if (this.#isClosed || answer.type !== 'renewed') return
+        this.#plan(Math.min(INTERVAL_MS.answered, answer.leaseMs / 3), () => this.#ask())
+        this.#onAnswer(answer)
+      },
+      onClose: () => this.#connectSoon(),
+    })
+    this.#link.start()
+  }
+
+  #ask(): void {
+    const { clock, identity } = this.#ports
+    this.#plan(INTERVAL_MS.unanswered, () => this.#ask())
+    this.#link!.send({ type: 'extend', ...identity(), sentAt: momentOf(clock) } satisfies ExtensionRequest)
+  }
+
+  #plan(delayMs: number, next: () => void): void {
+    this.#timer?.cancel()
+    if (!this.#isClosed) this.#timer = this.#ports.clock.setTimer(delayMs, next, { unref: true })
+  }
+}

@@ -1,0 +1,109 @@
+import { onNextTurn, type Clock, type Timer } from '@conclave/core'
+
+/** The jobs in one turn of the event loop. Probes and lease renewals are answered between two turns. */
+export const BATCH_SIZE = 16
+/**
+ * Node.js accepts one connection per turn, so a probe waits in the listen backlog for as many turns as there are
+ * clients before it. Up to this many turns in a row therefore only accept.
+ */
+export const MAX_ACCEPTING_TURNS = 256
+/** A rush is more than this many handshakes within `RUSH_MS`. */
+export const RUSH_HANDSHAKES = 48
+export const RUSH_MS = 1_000
+export const MAX_DEFERRAL_MS = 10_000
+/** A deferred job causes further round trips, which should finish before the next batch. */
+export const DEFERRED_INTERVAL_MS = 50
+
+type Job = () => void
+
+interface DeferredJob {
+  readonly job: Job
+  readonly dueAtMs: number
+}
+
+/** Orders the work of connecting clients: first the listen backlog, then handshakes, and last whatever no lease needs. */
+export class Intake {
+  readonly #clock: Clock
+  /** The oldest first. */
+  readonly #handshakes = new Set<Job>()
+  readonly #deferred: DeferredJob[] = []
+  /** When the latest handshakes started. */
+  readonly #startsAtMs: number[] = []
+  #isOpen = false
+  #isPlanned = false
+  #hasAccepted = false
+  #acceptingTurns = 0
+  #timer: Timer | undefined
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  /** No job runs before this call. */
+  open(): void {
+    this.#isOpen = true
+    this.#plan()
+  }
+
+  close(): void {
+    this.#isOpen = false
+    this.#timer?.cancel()
+  }
+
+  onAccepted(): void {
+    this.#hasAccepted = true
+  }
+
+  /** Returns a function that withdraws the job. */
+  addHandshake(job: Job): () => void {
+    this.#handshakes.add(job)
+    this.#plan()
+    return () => void this.#handshakes.delete(job)
+  }
+
+  /** Runs the job after the present rush, or at once if there is none. */
+  defer(job: Job): void {
+    const nowMs = this.#clock.nowMs()
+    if (this.#deferred.length === 0 && !this.#isRush) return job()
+    if (this.#deferred.push({ job, dueAtMs: nowMs + MAX_DEFERRAL_MS }) === 1) this.#planDeferred()
+  }
+
+  get #isRush(): boolean {
+    return this.#startsAtMs.length > RUSH_HANDSHAKES && this.#clock.nowMs() < this.#startsAtMs[0]! + RUSH_MS
+  }
+
+  #plan(): void {
+    if (!this.#isPlanned) onNextTurn(() => this.#turn())
+    this.#isPlanned = true
+  }
+
+  #turn(): void {
+    const onlyAccepts = this.#hasAccepted && this.#acceptingTurns++ < MAX_ACCEPTING_TURNS
+    this.#isPlanned = this.#hasAccepted = false
+    if (!this.#isOpen) return
+    if (onlyAccepts) return this.#plan()
+    this.#acceptingTurns = 0
+    this.#startHandshakes()
+  }
+
+  /** Half of a batch is for the newest clients, so that an operator does not wait behind the whole crowd. */
+  #startHandshakes(): void {
+    const batch = [...this.#handshakes]
+    batch.splice(BATCH_SIZE / 2, batch.length - BATCH_SIZE)
+    for (const job of batch) {
+      this.#handshakes.delete(job)
+      if (this.#startsAtMs.push(this.#clock.nowMs()) > RUSH_HANDSHAKES + 1) this.#startsAtMs.shift()
+      job()
+    }
+    if (this.#handshakes.size > 0) this.#plan()
+  }
+
+  #planDeferred(): void {
+    this.#timer = this.#clock.setTimer(DEFERRED_INTERVAL_MS, () => {
+      const isDue = ({ dueAtMs }: DeferredJob): boolean => !this.#isRush || this.#clock.nowMs() >= dueAtMs
+      const batch = this.#deferred.splice(0, this.#deferred.slice(0, BATCH_SIZE).filter(isDue).length)
+      if (this.#deferred.length > 0) this.#planDeferred()
+      for (const { job } of batch) job()
+    })
+  }
+}

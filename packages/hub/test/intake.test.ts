@@ -1,0 +1,72 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { VirtualClock } from '@conclave/testing'
+import { expect, test } from 'vitest'
+import {
+  BATCH_SIZE,
+  DEFERRED_INTERVAL_MS,
+  Intake,
+  MAX_ACCEPTING_TURNS,
+  MAX_DEFERRAL_MS,
+  RUSH_HANDSHAKES,
+  RUSH_MS,
+} from '../src/port/intake.ts'
+
+const range = (length, from = 0) => Array.from({ length }, (_, i) => from + i)
+
+function scene() {
+  const clock = new VirtualClock()
+  const intake = new Intake(clock)
+  const ran: number[] = []
+  intake.open()
+  return {
+    ...{ clock, intake, ran },
+    connect: count => range(count).map(i => intake.addHandshake(() => ran.push(i))),
+    defer: count => range(count).forEach(i => intake.defer(() => ran.push(i))),
+    shakeHands: count =>
+      Promise.all(range(count).map(() => new Promise<void>(done => intake.addHandshake(done)))),
+  }
+}
+
+test('intake - a turn serves the oldest and the newest clients, but none that has gone', async () => {
+  const { ran, connect } = scene()
+  connect(20)[0]()
+  await nextTurn()
+  expect(ran.splice(0)).toEqual([...range(8, 1), ...range(8, 12)])
+  await nextTurn()
+  expect(ran).toEqual([9, 10, 11])
+})
+
+test('intake - the listen backlog goes first, but cannot starve the handshakes', async () => {
+  const { intake, ran, connect } = scene()
+  connect(1)
+  let turns = 0
+  for (; ran.length === 0; turns++) await (intake.onAccepted(), nextTurn())
+  expect(turns).toBe(MAX_ACCEPTING_TURNS + 1)
+})
+
+test('intake - defers only during a rush, and then works in batches', async () => {
+  const { clock, ran, defer, shakeHands } = scene()
+  await shakeHands(RUSH_HANDSHAKES)
+  defer(1)
+  expect(ran.splice(0)).toEqual([0])
+  await shakeHands(1)
+  defer(BATCH_SIZE + 1)
+  await clock.advance(RUSH_MS - 1)
+  expect(ran).toEqual([])
+  await clock.advance(1)
+  expect(ran).toEqual(range(BATCH_SIZE))
+  await clock.advance(DEFERRED_INTERVAL_MS)
+  expect(ran).toEqual(range(BATCH_SIZE + 1))
+})
+
+test('intake - an endless rush defers no job for ever', async () => {
+  const { clock, ran, defer, shakeHands } = scene()
+  await shakeHands(RUSH_HANDSHAKES + 1)
+  defer(1)
+  let waitedMs = 0
+  for (; ran.length === 0; waitedMs += RUSH_MS / 2) {
+    await shakeHands(RUSH_HANDSHAKES + 1)
+    await clock.advance(RUSH_MS / 2)
+  }
+  expect(waitedMs).toBe(MAX_DEFERRAL_MS)
+})
