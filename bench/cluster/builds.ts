@@ -1,3 +1,4 @@
+import { createRequire } from 'node:module'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type * as ClusterPackage from '@conclave/cluster'
@@ -23,5 +24,7 @@ interface Packages {
 }
 
 export function importFrom<Name extends keyof Packages>(build: Build, name: Name): Promise<Packages[Name]> {
-  return import(pathToFileURL(resolve(build, 'packages', name, 'dist/index.js')).href)
+  // Resolves to the bundle that users load.
+  const entry = createRequire(resolve(build, 'package.json')).resolve(`@conclave/${name}`)
+  return import(pathToFileURL(entry).href)
 }
