@@ -10,15 +10,22 @@ import { Page } from './page.ts'
 export async function followReadme(nodeModules?: string, document = 'README.md'): Promise<void> {
   await using page = new Page(document, { nodeModules })
   const programs = page.examples.filter(({ prints }) => prints.length > 0)
-  expect(programs.map(({ file }) => file)).toEqual([
-    'queue.ts',
-    'flow.ts',
-    'job.ts',
-    'election.ts',
-    'discovery.ts',
-    'lock.ts',
-  ])
+  // Earlier releases have other examples.
+  const coordination = document === 'README.md' ? ['service'] : ['election', 'discovery']
+  const files = [...coordination, 'lock', 'queue', 'flow', 'job'].map(name => `${name}.ts`)
+  expect(new Set(programs.map(({ file }) => file))).toEqual(new Set(files))
   for (const program of programs) await page.run(program)
+}
+
+/** Runs the README's service under `conclave up`, and kills its leader. */
+export async function followHealing(): Promise<void> {
+  await using page = new Page('README.md')
+  const agent = await page.leaveRunning('conclave up')
+  const pidsThat = (words: string) => agent.stdout.match(new RegExp(`^\\d+(?= ${words})`, 'gm')) ?? []
+  await eventually(() => pidsThat('has joined').length === 3)
+  process.kill(Number(pidsThat('leads').at(-1)), 'SIGKILL')
+  await eventually(() => new Set(pidsThat('leads')).size > 1 && pidsThat('has joined').length === 4)
+  expect(await agent.terminate(60_000), agent.stdout).toEqual({ code: 0, signal: null })
 }
 
 /** The first run of the slow step lasts until its worker is killed, and the second run takes no time. */

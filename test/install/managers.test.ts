@@ -40,7 +40,7 @@ test.each([
     XDG_CACHE_HOME: project.beside('cache'),
   })
   const manager = inTools(path())
-  const { code, prints } = examplesIn('README.md').find(example => example.prints.length > 0)!
+  const { code, prints } = examplesIn('README.md').find(example => example.file === 'queue.ts')!
   project.write({
     'queue.js': (await transform(code, { loader: 'ts', target: 'node20.19' })).code,
     'tasks.ts': 'export const size = (path: string): number => path.length',
