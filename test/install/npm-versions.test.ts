@@ -16,9 +16,12 @@ const packer = new Project()
 let packing: Promise<string> | undefined
 afterAll(() => packer[Symbol.asyncDispose]())
 
-test.each(['getting-started', 'installing'])('install - %s.md has the git command of the README', guide => {
-  expect(gitInstallLine('clone', `docs/guides/${guide}.md`)).toBe(gitInstallLine('clone'))
-})
+test.each(['own-service', 'getting-started', 'installing'])(
+  'install - %s.md has the git command of the README',
+  guide => {
+    expect(gitInstallLine('clone', `docs/guides/${guide}.md`)).toBe(gitInstallLine('clone'))
+  },
+)
 
 for (const npm of ['npm-10', 'npm-11', 'npm-12'] as const)
   describe(`with ${npm}`, { tags: ['node-24', npm], timeout: 900_000 }, () => {
