@@ -44,7 +44,7 @@ export function memberHandlers(
       const seat = call.seat()
       const known = seat.workers.get(id)
       if (known !== undefined) return (await known).update(payload)
-      if (id.split('@')[0] === HUB_NODE_ID || seats.holderOf(id) !== undefined)
+      if (id.split('@')[0] === HUB_NODE_ID || seats.hasWorker(id))
         throw new UsageError(`a node '${id}' is in this cluster already; choose another id`)
       const registering = registryWithoutProviders(seat.zk, layout.root).register({
         serviceName: WORKERS_SERVICE,
@@ -52,18 +52,17 @@ export function memberHandlers(
         address,
         payload,
       })
-      seat.workers.set(id, registering)
-      registering.catch(() => seat.workers.delete(id))
+      seats.addWorker(seat, id, registering)
       await registering
     },
     async 'worker.unregister'(call, id) {
-      const { workers } = call.seat()
-      const registering = workers.get(id)
-      workers.delete(id)
+      const seat = call.seat()
+      const registering = seat.workers.get(id)
+      seats.removeWorker(seat, id)
       if (registering !== undefined) return (await registering).unregister()
       // The worker has registered through an earlier connection, and closes before it has done so again.
       const path = childPath(layout.workers, id)
-      if (await owns(call, path)) await call.seat().zk.delete(path)
+      if (await owns(call, path)) await seat.zk.delete(path)
     },
     'worker.officeToken': () => candidates.officeToken(),
     async 'partition.token'({ signal }, { path }) {

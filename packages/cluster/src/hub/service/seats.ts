@@ -42,6 +42,7 @@ export class Seats {
   readonly #timeoutMs: number
   /** By the credentials of their sessions. */
   readonly #held = new Map<string, HeldSeat>()
+  readonly #workerIds = new Set<string>()
   readonly #links = new Set<Link>()
   #epoch = ''
   #trouble: string | undefined
@@ -63,10 +64,19 @@ export class Seats {
     for (const link of this.#links) link.send({ type: 'trouble', reason } satisfies SeatAnswer)
   }
 
-  /** Returns the connected seat that has registered this node. */
-  holderOf(nodeId: string): HeldSeat | undefined {
-    for (const seat of this.#held.values()) if (seat.workers.has(nodeId)) return seat
-    return undefined
+  /** Whether a connected seat has registered this node. */
+  hasWorker(nodeId: string): boolean {
+    return this.#workerIds.has(nodeId)
+  }
+
+  addWorker(seat: HeldSeat, nodeId: string, registering: Promise<Registration>): void {
+    seat.workers.set(nodeId, registering)
+    this.#workerIds.add(nodeId)
+    registering.catch(() => this.removeWorker(seat, nodeId))
+  }
+
+  removeWorker(seat: HeldSeat, nodeId: string): void {
+    if (seat.workers.delete(nodeId)) this.#workerIds.delete(nodeId)
   }
 
   accept(stream: TunnelStream, visitor: HubVisitor): void {
@@ -145,13 +155,20 @@ export class Seats {
     const seat: HeldSeat = { zk, isResumed, streams: new Set(), workers: new Map() }
     // Two clients would take the session from each other for ever.
     void this.#held.get(key)?.zk.detach()
+    this.#forget(key)
     this.#held.set(key, seat)
     zk.on('state', ({ state }) => {
       if (state !== 'closed') return
-      if (this.#held.get(key) === seat) this.#held.delete(key)
+      if (this.#held.get(key) === seat) this.#forget(key)
       for (const stream of seat.streams) stream.destroy()
     })
     return seat
+  }
+
+  #forget(key: string): void {
+    const seat = this.#held.get(key)
+    this.#held.delete(key)
+    for (const nodeId of seat?.workers.keys() ?? []) this.removeWorker(seat!, nodeId)
   }
 
   #connect(session: SharedSession | undefined): Promise<ZooKeeper> {
