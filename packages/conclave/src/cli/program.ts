@@ -47,7 +47,7 @@ import { noticeRepeatedFlags } from './input/repeated-flags.ts'
 import { sayAt } from './terminal/output.ts'
 import { sentenceOf } from './terminal/report.ts'
 
-const HELP_GROUP = 'This command line:'
+const HELP_GROUP = 'CLI help:'
 
 const COMMANDS: Readonly<Record<string, readonly (() => Command)[]>> = {
   'Start here:': [queuesCommand, statusCommand, dashboardCommand, runCommand, hubCommand],
@@ -69,7 +69,7 @@ const COMMANDS: Readonly<Record<string, readonly (() => Command)[]>> = {
     restoreCommand,
     downgradeCommand,
   ],
-  'Look at a cluster:': [nodesCommand, topCommand, tokensCommand],
+  'Inspect a cluster:': [nodesCommand, topCommand, tokensCommand],
   'Coordinate any program:': [
     lockCommand,
     locksCommand,
@@ -92,11 +92,14 @@ const COMMANDS: Readonly<Record<string, readonly (() => Command)[]>> = {
 /** The whole command line. */
 export function makeProgram(): Command {
   const program = new Command('conclave')
-    .description('Hand a task to a cluster and get the whole result back, whatever dies.')
+    .description('Fault-tolerant task queues, durable workflows and cluster coordination.')
     .version((createRequire(import.meta.url)('../../package.json') as { version: string }).version)
-    .option('--verbose', 'show the log, and the stack of an error')
+    .option('--verbose', 'show detailed logs and stack traces')
     .addOption(
-      new Option('--log-format <format>', 'json: one object per line on standard error (default: text)')
+      new Option(
+        '--log-format <format>',
+        'use json for one object per line on standard error (default: text)',
+      )
         .choices(['text', 'json'])
         .env(LOG_FORMAT_VARIABLE),
     )

@@ -18,7 +18,7 @@ export function addProgramOptions(command: Command): Command {
     .addOption(
       new Option(
         '--kill-after <duration>',
-        'how long the program has between SIGTERM and SIGKILL when its lease ends (default: a tenth of the session timeout)',
+        'the time between SIGTERM and SIGKILL when the program loses its lock or leadership (default: a tenth of the session timeout)',
       ).argParser(duration),
     )
     .addOption(stopChildrenOption())
@@ -27,7 +27,7 @@ export function addProgramOptions(command: Command): Command {
 export function stopChildrenOption(): Option {
   return new Option(
     '--stop-children-after <duration>',
-    `how long the program has after SIGTERM until its child processes get SIGTERM too, or 'never' (default: ${DEFAULT_CHILDREN_DELAY_MS / 1_000}s)`,
+    `how long to wait after SIGTERM before also signalling the program's child processes, or 'never' (default: ${DEFAULT_CHILDREN_DELAY_MS / 1_000}s)`,
   ).argParser(text => (text === 'never' ? Infinity : duration(text)))
 }
 
@@ -37,4 +37,4 @@ export function pathArgument(description: string): Argument {
 }
 
 export const ENVIRONMENT_HELP = `
-The program finds its fencing token in CONCLAVE_FENCING_TOKEN. The token is a number that grows with every holder.`
+The program receives its fencing token in CONCLAVE_FENCING_TOKEN. The token is a number that increases with each new holder.`

@@ -17,9 +17,9 @@ interface Access {
 /** Adds the options of the commands that serve HTTP. */
 export function addAccessOptions(command: Command): Command {
   return command
-    .option('--tokens <file>', "admit the tokens of this file, which 'conclave tokens' changes at any time")
+    .option('--tokens <file>', "accept the tokens in this file; changes by 'conclave tokens' need no restart")
     .option('--tls-cert <file>', 'serve HTTPS with this PEM certificate chain; renewed files need no restart')
-    .option('--tls-key <file>', 'the private key of --tls-cert')
+    .option('--tls-key <file>', 'the private key for --tls-cert')
 }
 
 /** Reads the files once, so that a mistake ends the command before it connects. Throws `UsageError`. */

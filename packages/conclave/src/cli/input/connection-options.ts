@@ -27,7 +27,7 @@ export interface ConnectionHelp {
 
 const HELP: ConnectionHelp = {
   servers: 'the ZooKeeper servers',
-  otherwise: "the embedded server on this project's own folder",
+  otherwise: "the embedded server in this project's data folder",
 }
 
 /** Adds the options to a command. */
@@ -40,7 +40,7 @@ export function addConnectionOptions(
       new Option(
         '-c, --connect <servers>',
         // Commander does not show a default of `undefined`.
-        `${servers}: 'zk1:2181,zk2:2181/chroot', the conclave:// URL of a hub, or 'embedded:DIR' for the embedded server on a folder (default: ${otherwise})`,
+        `${servers}: 'zk1:2181,zk2:2181/chroot', a hub's conclave:// URL, or 'embedded:DIR' for the embedded server in a folder (default: ${otherwise})`,
       )
         .env(CONNECT_VARIABLE)
         .argParser(checkServers),
@@ -54,7 +54,7 @@ export function addConnectionOptions(
     .addOption(
       new Option(
         '--session-timeout <duration>',
-        'how long the servers wait for a silent process before they count it as dead',
+        'how long a process can be silent before the servers consider it dead',
       )
         .env(SESSION_TIMEOUT_VARIABLE)
         .argParser(positiveDuration),

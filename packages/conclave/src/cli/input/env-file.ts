@@ -16,7 +16,8 @@ export function envFileOption(): Option {
     }
     return [...earlier, path]
   }
-  return new Option('--env-file <file>', 'variables for the tasks, as NAME=value; may be repeated').argParser(
-    load,
-  )
+  return new Option(
+    '--env-file <file>',
+    'a file of NAME=value environment variables for tasks; may be repeated',
+  ).argParser(load)
 }

@@ -17,7 +17,7 @@ export function addHealthOptions(command: Command): Command {
     .addOption(
       new Option(
         '--health-host <address>',
-        'the address of --health-port (default: --host, or 127.0.0.1)',
+        'the listen address for --health-port (default: --host, or 127.0.0.1)',
       ).env('CONCLAVE_HEALTH_HOST'),
     )
 }

@@ -27,13 +27,13 @@ export function addListOptions(command: Command): Command {
     new Option('--from <file>', 'the file that lists the inputs (default: standard input)'),
     new Option(
       '--format <format>',
-      "how the inputs are written (default: by the ending of --from, otherwise 'ndjson': a JSON value on each line)",
+      "the input format (default: based on the --from file extension, otherwise 'ndjson': one JSON value per line)",
     ).choices(INPUT_FORMATS),
     new Option(
       '--delimiter <character>',
-      'between the cells of CSV (default: the comma, semicolon or tab of its header)',
+      'the CSV delimiter (default: comma, semicolon or tab, detected from the header)',
     ).argParser(delimiter),
-    new Option('--max-line-size <size>', 'the limit for one line, row or item (default: 64MB)').argParser(
+    new Option('--max-line-size <size>', 'maximum size of one line, row or item (default: 64MB)').argParser(
       lineSize,
     ),
   ]
@@ -45,7 +45,7 @@ export function addInputOptions(command: Command): Command {
   command.addOption(
     new Option(
       '-i, --input <pattern>',
-      'the files that match, each a task that gets the path as a string; may be repeated',
+      'run one task per matching file, with the path as its input; may be repeated',
     )
       .default([], 'no pattern')
       .argParser((pattern: string, patterns: readonly string[]) => [...patterns, pattern]),

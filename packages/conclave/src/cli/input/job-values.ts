@@ -40,21 +40,21 @@ export function adderOf(
 
 export function addAttemptOptions(command: Command): void {
   const add = adderOf(command)
-  add('--attempts <count>', 'how often a task that throws is tried', wholeNumber(1), 3)
+  add('--attempts <count>', 'maximum attempts for a task that throws', wholeNumber(1), 3)
   add(
     '--backoff <duration>',
-    'how long a task waits before its second attempt; the wait doubles each time (default: not at all)',
+    'the delay before the first retry, which doubles for each later retry (default: no delay)',
     positiveDuration,
   )
   add(
     '--max-backoff <duration>',
-    'the limit for the waits of --backoff (default: 1h, or --backoff if longer)',
+    'the maximum retry delay (default: 1h, or --backoff if longer)',
     positiveDuration,
   )
-  command.option('--exact-backoff', 'wait exactly that long (default: 50 to 100 % of it)')
+  command.option('--exact-backoff', 'disable jitter (default: wait 50 to 100 % of the delay)')
   add(
     '--timeout <duration>',
-    'how long a task may run before it is ended and tried again (default: as long as it wants)',
+    'how long an attempt may run before it is aborted and retried (default: no limit)',
     positiveDuration,
   )
 }
@@ -62,19 +62,21 @@ export function addAttemptOptions(command: Command): void {
 export function addJobOptions(command: Command): Command {
   const add = adderOf(command)
   addAttemptOptions(command)
-  add('--deadline <duration>', 'after this time, all tasks without a result fail (default: never)', text =>
+  add('--deadline <duration>', 'fail all unfinished tasks after this time (default: never)', text =>
     positive(longDuration(text)),
   )
-  add('--delay <duration>', 'how long the job waits before its first task (default: 0)', text =>
-    longDuration(text),
-  )
+  add('--delay <duration>', "delay before the job's first task (default: 0)", text => longDuration(text))
   add('--priority <number>', 'jobs with a higher number run first (default: 0)', priority)
   add(
     '--concurrency <count>',
-    'how many of the tasks run at a time in the cluster (default: all)',
+    'maximum number of tasks running at once across the cluster (default: no limit)',
     wholeNumber(1),
   )
-  add('--rate <count/period>', "how many tasks start in a period: '10/s', '100/5min' (default: all)", rate)
+  add(
+    '--rate <count/period>',
+    "rate limit for starting tasks, such as '10/s' or '100/5min' (default: no limit)",
+    rate,
+  )
   command.addOption(needsOption())
   add(
     '--retention <duration>',
@@ -84,7 +86,7 @@ export function addJobOptions(command: Command): Command {
   return command.addOption(
     new Option(
       '--distribution <way>',
-      "how tasks find their workers (default: 'elected', which survives any death)",
+      "how tasks are assigned to workers (default: 'elected', which tolerates any node failure)",
     ).choices(['static', 'fixed-leader', 'elected'] satisfies Distribution[]),
   )
 }

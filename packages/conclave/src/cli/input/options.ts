@@ -12,7 +12,7 @@ import { splitReference } from '../../api/modules/load-export.ts'
 /** The options that several commands share. */
 
 export function clusterOption(): Option {
-  return new Option('--cluster <name>', 'the name of the cluster')
+  return new Option('--cluster <name>', 'the cluster name')
     .default(agentVariable('CONCLAVE_CLUSTER') ?? 'default')
     .argParser(checkName)
 }
@@ -24,27 +24,27 @@ export function nodesOption(): Option {
 }
 
 export function slotsOption(): Option {
-  return new Option('--slots <count>', 'how many tasks a node runs at one time').argParser(wholeNumber(1))
+  return new Option('--slots <count>', 'how many tasks each node runs concurrently').argParser(wholeNumber(1))
 }
 
 export function threadsOption(): Option {
   return new Option(
     '--threads <count>',
-    'how many threads the slots share; 1 suits tasks that mostly wait (default: one for each slot)',
+    'how many threads the slots share; use 1 for I/O-bound tasks (default: one per slot)',
   ).argParser(wholeNumber(1))
 }
 
 export function maxTaskHeapOption(): Option {
   return new Option(
     '--max-task-heap <size>',
-    "how large the heap of a task may become before the task fails, such as 512MB (default: Node.js's limit)",
+    'fail a task whose heap exceeds this size, such as 512MB (default: the Node.js limit)',
   ).argParser(megabytes)
 }
 
 export function labelsOption(): Option {
   return new Option(
     '--labels <names>',
-    "what the node offers to jobs that need it, such as 'gpu,ssd' (default: nothing)",
+    "labels that jobs can require of a node, such as 'gpu,ssd' (default: none)",
   ).argParser(list)
 }
 
@@ -57,35 +57,35 @@ export function repeatable(flags: string, description: string): Option {
 export function checkOption(): Option {
   return repeatable(
     '--check <check>',
-    'a health check: an http:// or https:// URL, tcp://HOST:PORT, or a shell command that must end with 0',
+    'a health check: an http:// or https:// URL, tcp://HOST:PORT, or a shell command that must exit with code 0',
   )
 }
 
 export function checkIntervalOption(): Option {
   return new Option(
     '--check-interval <duration>',
-    'the pause between two checks; after three failures a node gets no tasks (default: 5s)',
+    'the health check interval; a node gets no tasks after three failures (default: 5s)',
   ).argParser(positiveDuration)
 }
 
 export function priorityOption(): Option {
   return new Option(
     '--priority <number>',
-    'when the leader ends, the node with the highest priority leads next (default: 0)',
+    'election priority; the highest takes over when the leader stops (default: 0)',
   ).argParser(wholeNumber(0))
 }
 
 export function hostOption(): Option {
   return new Option(
     '--host <address>',
-    'the address on which a node listens for the leader (default: that of its own connection to the servers)',
+    'the address where a node listens for the leader (default: the local address used to reach the servers)',
   )
 }
 
 export function advertisedHostOption(): Option {
   return new Option(
     '--advertised-host <address>',
-    'the address to which the leader connects, if it is not the same, as behind NAT (default: --host)',
+    'the address that the leader should connect to, for example behind NAT (default: --host)',
   )
 }
 
@@ -106,7 +106,7 @@ function portRange(text: string): PortRange {
 export function drainTimeoutOption(): Option {
   return new Option(
     '--drain-timeout <duration>',
-    'how long a node that is asked to end lets its running tasks finish (default: 10s)',
+    'how long running tasks get to finish during a graceful shutdown (default: 10s)',
   ).argParser(duration)
 }
 
@@ -120,7 +120,7 @@ export function valuesFolderOption(): Option {
 export function storeOption(): Option {
   return new Option(
     '--store <url>',
-    'the store of a cluster that has none: a folder that all nodes share, or s3://bucket/prefix',
+    'the store to use if the cluster has none yet: a folder that all nodes share, or s3://bucket/prefix',
   )
     .env('CONCLAVE_STORE_URL')
     .argParser(storeUrl)

@@ -5,6 +5,6 @@ export type DashboardTrust = 'owner' | 'nobody'
 export function dashboardTrustOption(): Option {
   return new Option(
     '--dashboard-trust <whom>',
-    'who needs no token on the loopback address: owner is this user and root (default: owner)',
+    'who can connect without a token on the loopback address; owner means this user and root (default: owner)',
   ).choices(['owner', 'nobody'] satisfies DashboardTrust[])
 }

@@ -15,13 +15,16 @@ interface BackupValues extends ClusterValues {
 /** `conclave backup`: saves one cluster in a file. */
 export function backupCommand(): Command {
   return addConnectionOptions(new Command('backup'))
-    .description('save the queues, jobs, schedules and large values of a cluster in a file, while it works')
-    .argument('<file>', 'the file to write; it replaces only an earlier backup')
+    .description("back up a running cluster's queues, jobs, schedules and large values to a file")
+    .argument('<file>', 'the file to write; an existing file is overwritten only if it is a backup')
     .addOption(clusterOption())
     .addOption(valuesFolderOption())
-    .option('--allow-missing-values', 'succeed although large values are missing')
-    .option('--allow-incomplete', 'save what is left of a damaged cluster; this replaces no whole backup')
-    .option('--json', 'as JSON, for programs')
+    .option('--allow-missing-values', 'succeed even if some large values are missing')
+    .option(
+      '--allow-incomplete',
+      'save what is left of a damaged cluster; never overwrites a complete backup',
+    )
+    .option('--json', 'print JSON')
     .addHelpText(
       'after',
       '\nExample:\n  $ conclave backup shop.backup --connect zk1:2181,zk2:2181 --cluster shop',

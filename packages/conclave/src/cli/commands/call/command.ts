@@ -19,22 +19,22 @@ interface CallValues extends ClusterValues {
 /** `conclave call`: runs one task immediately. */
 export function callCommand(): Command {
   return addConnectionOptions(new Command('call'))
-    .description('run one task of a cluster at once, and write what it returns as JSON')
+    .description('run one task immediately and print its result as JSON')
     .argument('<task>', "the task, such as 'thumbnail', 'images#thumbnail' or './images.js#thumbnail'")
-    .option('-i, --input <json>', 'the input of the task', 'null')
+    .option('-i, --input <json>', 'the task input', 'null')
     .addOption(clusterOption())
     .addOption(
-      new Option('--timeout <duration>', 'how long to wait for the answer (default: 30s)').argParser(
+      new Option('--timeout <duration>', 'how long to wait for the result (default: 30s)').argParser(
         positiveDuration,
       ),
     )
     .addOption(
       new Option(
         '--attempts <count>',
-        'on how many nodes the task may begin, if they die (default: 3)',
+        'maximum number of nodes to try if nodes die during the call (default: 3)',
       ).argParser(wholeNumber(1)),
     )
-    .option('--durable', 'store the call and its result on the servers, so that it survives everything')
+    .option('--durable', 'persist the call and its result on the servers, so that they survive crashes')
     .addHelpText('after', `\nExample:\n  $ conclave call countWords --input '"README.md"' --cluster words`)
     .action(call)
 }

@@ -16,12 +16,12 @@ const MAX_OFFERED = 200
 /** `conclave completion`: the tab key completes commands, options and names. */
 export function completionCommand(): Command {
   return new Command('completion')
-    .description('print the script that completes commands in bash, zsh or fish')
+    .description('print a completion script for bash, zsh or fish')
     .addArgument(new Argument('<shell>').choices(Object.keys(completionScripts)))
     .addHelpText(
       'after',
       `
-Add one of these lines to the configuration of your shell:
+Add one of these lines to your shell's startup file:
   bash, ~/.bashrc:                   source <(conclave completion bash)
   zsh, ~/.zshrc, after compinit:     source <(conclave completion zsh)
   fish, ~/.config/fish/config.fish:  conclave completion fish | source

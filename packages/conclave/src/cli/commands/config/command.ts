@@ -11,7 +11,7 @@ import { watchCommand } from './watch.ts'
 /** `conclave config`: the values that `Config` of `@conclave/recipes` shares, for people and shell scripts. */
 export function configCommand(): Command {
   return new Command('config')
-    .description('read and change the configuration that programs share')
+    .description('read and change shared configuration')
     .addCommand(listCommand())
     .addCommand(getCommand())
     .addCommand(setCommand())

@@ -7,7 +7,7 @@ import { addConfigOptions, noConfig, withConfig, type ConfigValues } from './opt
 /** `conclave config delete`: deletes the value. */
 export function deleteCommand(): Command {
   return addConfigOptions(new Command('delete'))
-    .description('delete a configuration, but not its history')
+    .description('delete a configuration, but keep its history')
     .action(async (name: string, options: ConfigValues, command: Command) => {
       await withConfig(name, options, command, async config => {
         if ((await config.get()) === null) throw noConfig(name)

@@ -9,7 +9,7 @@ import { checkStoredNumbers } from './stored-numbers.ts'
 /** `conclave config edit`: the value in an editor. */
 export function editCommand(): Command {
   return addConfigOptions(new Command('edit'))
-    .description('change a configuration in $VISUAL or $EDITOR')
+    .description('edit a configuration in $VISUAL or $EDITOR')
     .addOption(schemaOption())
     .action(edit)
 }

@@ -14,9 +14,9 @@ interface GetOptions extends ConfigValues {
 /** `conclave config get`: the present value. */
 export function getCommand(): Command {
   return addConfigOptions(new Command('get'))
-    .argument('[field]', "only this field, such as 'maxUsers' or 'rate.burst'; a string without quotes")
+    .argument('[field]', "print only this field, such as 'maxUsers' or 'rate.burst'; strings are unquoted")
     .description('print a configuration as JSON')
-    .option('--json', 'one JSON object with the value, its version, author and time, for programs')
+    .option('--json', 'print the value, version, author and time as a JSON object')
     .action(get)
 }
 

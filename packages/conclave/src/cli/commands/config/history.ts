@@ -13,8 +13,8 @@ interface HistoryOptions extends ConfigValues {
 /** `conclave config history`: who has changed what. */
 export function historyCommand(): Command {
   return addConfigOptions(new Command('history'))
-    .description('show the versions of a configuration, newest first, with their changes')
-    .option('--json', 'one JSON object per version, for programs')
+    .description("show a configuration's versions and their changes, newest first")
+    .option('--json', 'print one JSON object per version')
     .action(history)
 }
 

@@ -21,7 +21,7 @@ const COLUMNS: readonly Column<ListedConfig>[] = [
 export function listCommand(): Command {
   return addConnectionOptions(new Command('list'))
     .description('list the configurations, with their versions')
-    .option('--json', 'as JSON, for programs')
+    .option('--json', 'print JSON')
     .action(list)
 }
 

@@ -14,13 +14,13 @@ export interface ConfigValues extends ConnectionValues {
 
 /** Adds the name as the first argument, and the options of the connection. */
 export function addConfigOptions(command: Command): Command {
-  return addConnectionOptions(command.argument('<name>', "such as 'app/limits', or the path of any znode"))
+  return addConnectionOptions(command.argument('<name>', "a name such as 'app/limits', or any znode path"))
 }
 
 export function schemaOption(): Option {
   return new Option(
     '--schema <module#name>',
-    'check values with an exported schema of zod, valibot, ArkType or the like (default: any JSON is valid)',
+    'validate values with an exported schema, such as zod, valibot or ArkType (default: accept any JSON)',
   )
 }
 

@@ -11,13 +11,14 @@ interface RollbackOptions extends ConfigValues {
 export function rollbackCommand(): Command {
   return addConfigOptions(new Command('rollback'))
     .addArgument(
-      new Argument('[version]', 'the version to restore (default: the last value that differs)').argParser(
-        parseVersion,
-      ),
+      new Argument(
+        '[version]',
+        'the version to restore (default: the most recent different value)',
+      ).argParser(parseVersion),
     )
-    .description('store an old value of a configuration again, also after its deletion')
+    .description('restore an earlier value of a configuration, even after it was deleted')
     .addOption(schemaOption())
-    .option('--json', 'print the new version as one JSON object, for programs')
+    .option('--json', 'print the new version as one JSON object')
     .action(rollback)
 }
 

@@ -18,17 +18,17 @@ export function setCommand(): Command {
   return addConfigOptions(new Command('set'))
     .argument(
       '[value...]',
-      "fields such as 'maxUsers=200', which change together; or the whole value as JSON (default: standard input)",
+      "fields to update atomically, such as 'maxUsers=200', or the whole value as JSON (default: standard input)",
     )
     .description('store a configuration, or change some of its fields')
-    .option('-f, --file <file>', 'store the JSON of this file')
+    .option('-f, --file <file>', 'read the JSON value from this file')
     .addOption(schemaOption())
     .addOption(
-      new Option('--if-version <version>', 'store nothing if the present version is another').argParser(
+      new Option('--if-version <version>', 'write only if the current version matches').argParser(
         parseVersion,
       ),
     )
-    .option('--json', 'print the new version as one JSON object, for programs')
+    .option('--json', 'print the new version as one JSON object')
     .addHelpText(
       'after',
       `

@@ -20,15 +20,15 @@ export function watchCommand(): Command {
   return addConfigOptions(new Command('watch'))
     .argument(
       '[program...]',
-      'after --: run it now and after each change, with the value on its standard input',
+      'a program, after --, to run now and on every change, with the value on standard input',
     )
     .description('print a configuration and each change as a line of JSON, until Ctrl-C')
     .addOption(schemaOption())
     .option(
       '--local-copy <file>',
-      'keep the last valid value in this file, and start with it while the servers are away',
+      'cache the last valid value in this file, and start from it if the servers are unreachable',
     )
-    .option('--json', 'print version, author and time, too')
+    .option('--json', 'also print the version, author and time')
     .addHelpText('after', '\nExample:\n  $ conclave config watch app/limits -- ./reload.sh')
     .action(watch)
 }

@@ -27,31 +27,31 @@ interface DashboardOptions extends ConnectionValues, AccessValues {
 /** `conclave dashboard`: a web page and an HTTP API for a cluster. */
 export function dashboardCommand(): Command {
   return addAccessOptions(addConnectionOptions(new Command('dashboard')))
-    .description('show a cluster in the browser, and serve its HTTP API, until Ctrl-C')
+    .description('serve the web dashboard and HTTP API until Ctrl-C')
     .addOption(clusterOption())
     .addOption(
       new Option(
         '--host <address>',
-        `the address to listen on; if others can reach it, they need the token that is printed or in ${TOKEN_VARIABLE}`,
+        `the address to listen on; remote clients need the printed token, or the one in ${TOKEN_VARIABLE}`,
       ).default('127.0.0.1'),
     )
     .addOption(
-      new Option('-p, --port <number>', 'the port to listen on; 0 for any that is free')
+      new Option('-p, --port <number>', 'the port to listen on; 0 picks a free port')
         .default(0)
         .argParser(wholeNumber(0, 65_535)),
     )
-    .option('--read-only', 'change nothing, also for those who have the token')
+    .option('--read-only', 'reject all changes, even from clients with a token')
     .addOption(
       new Option(
         '--certificates <folder>',
-        'also report the expiry of its .crt and .pem files in the metrics',
+        'also export expiry metrics for the .crt and .pem files in this folder',
       ).env('CONCLAVE_CERTIFICATES'),
     )
     .addHelpText(
       'after',
       `
-On the loopback address, only you need no token, unless you set one.
-${READ_TOKEN_VARIABLE} is a second token, for those who may only look.
+On the loopback address, you don't need a token unless you set one. Other users always do.
+${READ_TOKEN_VARIABLE} sets a second, read-only token.
 
 Examples:
   $ conclave dashboard --connect zk1:2181,zk2:2181 --cluster words

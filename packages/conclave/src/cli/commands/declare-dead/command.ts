@@ -12,14 +12,17 @@ interface DeclareDeadValues extends ClusterValues {
 /** `conclave declare-dead`: ends the wait for an absent worker. */
 export function declareDeadCommand(): Command {
   return addConnectionOptions(new Command('declare-dead'))
-    .description('declare an absent worker dead, so that its tasks move at once')
-    .argument('<worker>', "the id of the worker, as in 'conclave nodes'")
+    .description('declare an absent worker dead and reassign its tasks immediately')
+    .argument('<worker>', "the worker ID, as shown by 'conclave nodes'")
     .addOption(clusterOption())
-    .option('--force', 'confirm that its process has ended; without this flag, the command only warns')
+    .option(
+      '--force',
+      'confirm that its process has exited; without this flag, the command only prints a warning',
+    )
     .addHelpText(
       'after',
       `
-The declaration must be true. If the worker is only frozen or cut off, its exclusive tasks run twice at once.
+Make sure that the worker is dead. If it is only frozen or disconnected, its exclusive tasks run twice at once.
 
 Example:
   $ conclave declare-dead web-3-4711 --force`,

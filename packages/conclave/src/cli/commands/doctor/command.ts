@@ -19,18 +19,18 @@ interface DoctorValues extends ConnectionValues {
 /** `conclave doctor`: problems of servers and znodes, and what to do about them. */
 export function doctorCommand(): Command {
   return addConnectionOptions(new Command('doctor'))
-    .description('find problems of ZooKeeper servers and their znodes, and say what to do about them')
+    .description('check servers, hubs, clusters and znodes for problems, and suggest fixes')
     .addOption(
-      new Option('--max-znodes <count>', 'how many znodes to check at most')
+      new Option('--max-znodes <count>', 'maximum number of znodes to check')
         .default(10_000)
         .argParser(wholeNumber(1)),
     )
-    .option('--read-only', 'write nothing; this leaves out the check of the clocks')
-    .option('--json', 'as one JSON object, for programs')
+    .option('--read-only', 'make no writes, which skips the clock skew check')
+    .option('--json', 'print one JSON object')
     .addHelpText(
       'after',
       `
-The exit code is 0 if there are no problems, and 1 if there are some.
+Exits with code 1 if it finds problems, and 0 otherwise.
 
 Example:
   $ conclave doctor --connect zk1:2181,zk2:2181,zk3:2181`,

@@ -20,16 +20,16 @@ interface DowngradeValues extends ClusterValues {
 /** `conclave downgrade`: prepares a cluster for nodes of an earlier release. */
 export function downgradeCommand(): Command {
   return addConnectionOptions(new Command('downgrade'))
-    .description('prepare a running cluster for nodes of an earlier release')
+    .description('prepare a running cluster for a rollback to an earlier release')
     .addArgument(
-      new Argument('[release]', 'the release to go back to').choices(['0.6.0', '0.5.0', '0.4.0', '0.3.0']),
+      new Argument('[release]', 'the release to roll back to').choices(['0.6.0', '0.5.0', '0.4.0', '0.3.0']),
     )
     .addOption(clusterOption())
-    .option('--cancel', 'stay with this release, and allow all its features again')
+    .option('--cancel', 'cancel the rollback and re-enable all features of this release')
     .addHelpText(
       'after',
       `
-The leader rewrites the queues, and refuses what the earlier release could not read. Replace the nodes once the command succeeds.
+The leader rewrites the queues, and rejects data that the earlier release cannot read. Replace the nodes once the command succeeds.
 
 Examples:
   $ conclave downgrade 0.3.0 --connect zk1:2181,zk2:2181 --cluster shop

@@ -19,10 +19,10 @@ const SAME_TIME_MS = 1_000
 /** `conclave drain`: takes the work away from a node or a host, before somebody stops it. */
 export function drainCommand(): Command {
   return addConnectionOptions(new Command('drain'))
-    .description('give a node or a host no more work, and wait until its tasks have ended')
-    .argument('<name>', 'the id of a node, or the name of a host')
+    .description('stop sending work to a node or host, and wait for its tasks to finish')
+    .argument('<name>', 'a node ID or host name')
     .addOption(clusterOption())
-    .option('--undo', 'let it work again')
+    .option('--undo', 'start sending it work again')
     .addHelpText('after', '\nExample:\n  $ conclave drain host-3 --connect zk1:2181,zk2:2181 --cluster words')
     .action(drain)
 }

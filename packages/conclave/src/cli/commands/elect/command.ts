@@ -9,13 +9,13 @@ import { say, sayAt } from '../../terminal/output.ts'
 /** `conclave elect`: a program that runs on one machine of many. */
 export function electCommand(): Command {
   return addProgramOptions(
-    new Command('elect').addArgument(pathArgument('the znode of the election, such as /billing')),
+    new Command('elect').addArgument(pathArgument("the election's znode path, such as /billing")),
   )
-    .description('run a program on exactly one machine; another machine takes over when it dies')
+    .description('run a program on exactly one machine, with automatic failover')
     .addHelpText(
       'after',
       `${ENVIRONMENT_HELP}
-Start the same command on every machine. It ends with the program, and with its exit code.
+Start the same command on every machine. It exits when the program does, with the same exit code.
 
 Example:
   $ conclave elect --connect zk1:2181,zk2:2181 /billing -- node billing.js`,

@@ -31,13 +31,13 @@ interface AdoptOptions {
 /** `conclave ensemble adopt`: moves the data and sessions of an embedded server into an ensemble. */
 export function adoptCommand(): Command {
   return new Command('adopt')
-    .description('move the data and the sessions of an embedded server into an ensemble')
-    .argument('<folder>', 'the data folder of the embedded server')
+    .description("migrate an embedded server's data and sessions to an ensemble")
+    .argument('<folder>', "the embedded server's data folder")
     .addOption(sizeOption())
     .addOption(
       new Option(
         '-p, --port <number>',
-        'the first port of the ensemble (default: that of the embedded server, or 2181)',
+        "the ensemble's first port (default: the embedded server's port, or 2181)",
       ).argParser(wholeNumber(1, 65_535)),
     )
     .addOption(
@@ -49,7 +49,7 @@ export function adoptCommand(): Command {
     .addHelpText(
       'after',
       `
-Programs that use 'embedded:<folder>' continue with the ensemble, and keep their sessions.
+Programs that use 'embedded:<folder>' switch to the ensemble and keep their sessions.
 
 Examples:
   $ conclave ensemble adopt ./data

@@ -18,9 +18,9 @@ export function addCertificateOptions(command: Command): Command {
   return command
     .option(
       '--ca-cert <file>',
-      'your own authority, with its issuers up to the root (default: a generated one)',
+      'your own CA certificate, with its chain up to the root (default: generate a CA)',
     )
-    .option('--ca-key <file>', 'the key of that authority; CONCLAVE_CA_PASSPHRASE opens an encrypted one')
+    .option('--ca-key <file>', "the CA's private key; set CONCLAVE_CA_PASSPHRASE if it is encrypted")
     .addOption(
       new Option(
         '--days <number>',

@@ -8,7 +8,7 @@ import { renewCommand } from './renew.ts'
 /** `conclave ensemble`: Apache ZooKeeper on several servers, here for development, or on the machines of production. */
 export function ensembleCommand(): Command {
   return new Command('ensemble')
-    .description('run an ensemble of Apache ZooKeeper on this machine, or prepare one for production')
+    .description('run an Apache ZooKeeper ensemble locally, or prepare one for production')
     .addCommand(upCommand())
     .addCommand(statusCommand())
     .addCommand(killCommand())

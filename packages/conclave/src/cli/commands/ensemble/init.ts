@@ -30,13 +30,16 @@ export function initCommand(): Command {
     .description(
       'write the configuration and a systemd unit for each host, and print the commands to install them',
     )
-    .requiredOption('--hosts <names>', "the machines, as they reach each other: 'zk1,zk2,zk3'")
+    .requiredOption(
+      '--hosts <names>',
+      "the host names that the servers use to reach each other: 'zk1,zk2,zk3'",
+    )
     .requiredOption('--out <folder>', 'where to write a folder for each host')
-    .option('--memory <size>', 'the memory of each machine, from 2GB (default: 6GB)', text =>
+    .option('--memory <size>', 'memory per machine, at least 2GB (default: 6GB)', text =>
       planHeap(size(text)),
     )
-    .option('--reconfig', 'let the super user change the list of servers at run time')
-    .option('--secure', 'require TLS and a certificate on every port, and write the credentials for clients')
+    .option('--reconfig', 'let the superuser add and remove servers at run time')
+    .option('--secure', 'require mutual TLS on every port, and generate client credentials')
   return addCertificateOptions(command)
     .addHelpText(
       'after',

@@ -27,7 +27,7 @@ interface LocalOptions {
 function localCommand(name: string): Command {
   return new Command(name).option(
     '-d, --data <folder>',
-    "the folder of the ensemble (default: one in this project's own data folder)",
+    "the ensemble's folder (default: inside this project's data folder)",
   )
 }
 
@@ -42,7 +42,7 @@ function folderOf({ data }: LocalOptions): string {
 }
 
 function serverArgument(): Argument {
-  return new Argument('<server>', 'its number, from 1').argParser(wholeNumber(1))
+  return new Argument('<server>', "the server's number, starting at 1").argParser(wholeNumber(1))
 }
 
 export function sizeOption(): Option {
@@ -59,10 +59,10 @@ interface UpOptions extends LocalOptions {
 /** `conclave ensemble up`: prints the connect string when a leader serves. */
 export function upCommand(): Command {
   return localCommand('up')
-    .description('start all servers in the background, and print their addresses when they serve')
+    .description('start all servers in the background, and print their addresses once they are ready')
     .addOption(sizeOption())
     .addOption(
-      new Option('-p, --port <number>', 'the first port of a new ensemble; it skips ports in use')
+      new Option('-p, --port <number>', 'the first port for a new ensemble; ports in use are skipped')
         .default(2181)
         .argParser(wholeNumber(1, 65_535)),
     )
@@ -89,8 +89,8 @@ async function up(options: UpOptions): Promise<void> {
 /** `conclave ensemble status`: the role of each server. */
 export function statusCommand(): Command {
   return localCommand('status')
-    .description('show the role of each server; exit code 1 unless a leader serves')
-    .option('--json', 'as one JSON object, for programs')
+    .description("show each server's role; exits with code 1 if there is no working leader")
+    .option('--json', 'print one JSON object')
     .addHelpText('after', '\nExample:\n  $ conclave ensemble status --json')
     .action(status)
 }
@@ -117,7 +117,7 @@ async function status(options: LocalOptions & { readonly json?: true }): Promise
 /** `conclave ensemble kill`: a crash of one server. */
 export function killCommand(): Command {
   return localCommand('kill')
-    .description('kill one server, to see how programs survive it')
+    .description('kill one server to test failover')
     .addArgument(serverArgument())
     .addHelpText('after', '\nExample:\n  $ conclave ensemble kill 2')
     .action(kill)
@@ -134,7 +134,7 @@ async function kill(id: number, options: LocalOptions): Promise<void> {
 /** `conclave ensemble start`: restarts one server with its data. */
 export function startCommand(): Command {
   return localCommand('start')
-    .description('start one server again')
+    .description('start a stopped server')
     .addArgument(serverArgument())
     .addHelpText('after', '\nExample:\n  $ conclave ensemble start 2')
     .action(start)
@@ -151,7 +151,7 @@ async function start(id: number, options: LocalOptions): Promise<void> {
 /** `conclave ensemble down`: ends all servers. */
 export function downCommand(): Command {
   return localCommand('down')
-    .description("end all servers; 'up' starts them again with their data")
+    .description("stop all servers and keep their data for the next 'up'")
     .addHelpText('after', '\nExample:\n  $ conclave ensemble down')
     .action(down)
 }

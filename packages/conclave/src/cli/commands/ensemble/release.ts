@@ -17,10 +17,13 @@ interface ReleaseOptions {
 
 function releaseCommand(name: string): Command {
   return new Command(name)
-    .option('--from <archive>', `the file or URL of ${RELEASE_ARCHIVE} (default: Maven fetches the jars)`)
+    .option(
+      '--from <archive>',
+      `the file or URL of ${RELEASE_ARCHIVE} (default: download the jars with Maven)`,
+    )
     .option(
       '--sha512 <checksum>',
-      "the checksum of that archive (default: from the '.sha512' file beside it)",
+      "the archive's checksum (default: read from the '.sha512' file next to it)",
     )
 }
 
@@ -28,7 +31,7 @@ function releaseCommand(name: string): Command {
 export function installReleaseCommand(): Command {
   return releaseCommand('install')
     .description(`install Apache ZooKeeper ${ZOOKEEPER_VERSION} for this user, and verify its checksums`)
-    .option('--out <folder>', "where to put the release's folder (default: your own data folder)")
+    .option('--out <folder>', 'where to install the release (default: your user data folder)')
     .addHelpText(
       'after',
       `\nExamples:\n  $ conclave ensemble install\n  $ conclave ensemble install --from ${RELEASE_ARCHIVE}`,
@@ -49,8 +52,10 @@ async function install(options: ReleaseOptions): Promise<void> {
 /** `conclave ensemble upgrade`: the release for each host, and the commands that install it. */
 export function upgradeCommand(): Command {
   return releaseCommand('upgrade')
-    .description(`give each host Apache ZooKeeper ${ZOOKEEPER_VERSION}, and print the commands to install it`)
-    .argument('<folder>', "the folder of 'conclave ensemble init'")
+    .description(
+      `add Apache ZooKeeper ${ZOOKEEPER_VERSION} to each host's folder, and print the commands to install it`,
+    )
+    .argument('<folder>', "the folder created by 'conclave ensemble init'")
     .addHelpText('after', '\nExample:\n  $ conclave ensemble upgrade ensemble')
     .action(upgrade)
 }

@@ -9,8 +9,8 @@ import { installCommand } from './init.ts'
 /** `conclave ensemble renew`: new certificates for a secure ensemble, and the commands that install them. */
 export function renewCommand(): Command {
   return addCertificateOptions(new Command('renew'))
-    .description('write new certificates for a secure ensemble, and print the commands to install them')
-    .argument('<folder>', "the folder of 'conclave ensemble init --secure'")
+    .description("renew a secure ensemble's certificates, and print the commands to install them")
+    .argument('<folder>', "the folder created by 'conclave ensemble init --secure'")
     .addHelpText('after', '\nExample:\n  $ conclave ensemble renew ensemble')
     .action(renew)
 }

@@ -9,7 +9,7 @@ import { hubSecretsCommand } from './secrets.ts'
 /** `conclave hub`: one process and one address for applications. */
 export function hubCommand(): Command {
   return addHubOptions(new Command('hub'))
-    .description('serve a cluster to applications on one port, with its data in one folder, until Ctrl-C')
+    .description('run a hub, which stores a cluster and serves applications on one port, until Ctrl-C')
     .addCommand(hubInitCommand())
     .addCommand(hubSecretsCommand())
     .addCommand(hubKeyCommand())
@@ -17,8 +17,9 @@ export function hubCommand(): Command {
     .addHelpText(
       'after',
       `
-The first start on a terminal shows the URL for applications. For a container, 'conclave hub init' makes
-${KEY_VARIABLE} and ${ACCESS_VARIABLE} beforehand. Three hubs with --peers share CONCLAVE_HUB_SECRET.
+When first started in a terminal, the hub prints its connection URL. For containers, 'conclave hub init' generates
+${KEY_VARIABLE} and ${ACCESS_VARIABLE} in advance.
+For high availability, run three hubs with --peers and the same CONCLAVE_HUB_SECRET.
 
 Example:
   $ conclave hub --data ./data --host 0.0.0.0 --backups /mnt/backups`,

@@ -7,11 +7,11 @@ import { ACCESS_VARIABLE, KEY_VARIABLE, type HubValues } from './options.ts'
 
 export function hubInitCommand(): Command {
   return new Command('init')
-    .description('print the variables of a new hub, and the URLs for its applications and its operators')
+    .description("generate a new hub's environment variables, and its application and operator URLs")
     .option('--add-to <file>', 'append them to this file, such as .env, and make it private')
     .addHelpText(
       'after',
-      '\nIt needs --address or --peers, and changes no hub.\n\nExample:\n  $ conclave hub init --address queue.internal:7000',
+      '\nRequires --address or --peers. Existing hubs are not affected.\n\nExample:\n  $ conclave hub init --address queue.internal:7000',
     )
     .action(init)
 }

@@ -5,14 +5,16 @@ import { accessCommand, withAccess } from './with-access.ts'
 
 export function hubKeyCommand(): Command {
   return new Command('key')
-    .description('show and replace the key by which applications recognize a hub')
-    .addCommand(accessCommand('show').description('print what URLs need after ?key=').action(show))
+    .description('show or rotate the key that applications use to verify a hub')
+    .addCommand(
+      accessCommand('show').description('print the key pin, which follows ?key= in URLs').action(show),
+    )
     .addCommand(
       accessCommand('prepare')
-        .description('make the next key, and print the pins of both keys')
+        .description('generate the next key, and print the old and new pins')
         .action(prepare),
     )
-    .addCommand(accessCommand('rotate').description('use the next key from now on').action(rotate))
+    .addCommand(accessCommand('rotate').description('switch to the prepared key').action(rotate))
     .addHelpText('after', '\nExample:\n  $ conclave hub key prepare --data ./data')
 }
 

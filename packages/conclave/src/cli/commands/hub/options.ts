@@ -37,58 +37,63 @@ export const portNumber: (text: string) => number = wholeNumber(0, 65_535)
 /** Each setting has a variable, so that a container needs no file. */
 export function addHubOptions(command: Command): Command {
   const options = [
-    new Option('--data <folder>', "the data folder (default: this project's own folder, as with embedded:)"),
+    new Option('--data <folder>', "the data folder (default: this project's data folder, as with embedded:)"),
     new Option(
       '--host <address>',
-      'the address to listen on for applications; 0.0.0.0 or :: for all (default: 127.0.0.1, and all with --peers)',
+      'the listen address for applications; 0.0.0.0 or :: for all interfaces (default: 127.0.0.1, or all with --peers)',
     ),
     new Option(
       '-p, --port <number>',
-      'the port of applications and probes (default: PORT, or 7000)',
+      'the port for applications and health probes (default: PORT, or 7000)',
     ).argParser(portNumber),
     new Option(
       '--address <host:port>',
-      'what new URLs name, behind NAT or a proxy (default: this host and --port)',
+      'the address to advertise in new URLs, for use behind NAT or a proxy (default: this host and --port)',
     ).argParser(address),
     new Option(
       '--cluster <name>',
-      "the name of the cluster (default: the folder's only cluster, or default)",
+      "the cluster name (default: the folder's only cluster, or default)",
     ).argParser(checkName),
-    new Option('--peers <hosts>', "run as one of three hubs, as they reach each other: 'hub1,hub2,hub3'"),
+    new Option(
+      '--peers <hosts>',
+      "run as one of three hubs, which reach each other at these addresses: 'hub1,hub2,hub3'",
+    ),
     new Option(
       '--self <host>',
-      'which of --peers this hub is (default: the name or an address of this machine)',
+      "this hub's entry in --peers (default: the one that matches this machine's name or address)",
     ),
     new Option(
       '--memory <size>',
-      'what a hub with --peers may use (default: all of the machine or the container)',
+      "the memory budget for a hub with --peers (default: all of the machine's or container's memory)",
     ).argParser(size),
-    new Option('--connect <servers>', 'use an existing ZooKeeper ensemble in the place of an own server'),
-    new Option('--dashboard-host <address>', 'the address of the dashboard and the metrics').default(
+    new Option('--connect <servers>', 'use an existing ZooKeeper ensemble instead of running a server'),
+    new Option('--dashboard-host <address>', 'the listen address for the dashboard and metrics').default(
       '127.0.0.1',
     ),
-    new Option('--dashboard-port <number>', 'their port (default: the port after --port)').argParser(
-      portNumber,
-    ),
+    new Option(
+      '--dashboard-port <number>',
+      'the port for the dashboard and metrics (default: --port plus 1)',
+    ).argParser(portNumber),
     dashboardTrustOption(),
     new Option('--tls-cert <file>', 'serve the dashboard over HTTPS, with this PEM certificate chain'),
-    new Option('--tls-key <file>', 'the private key of --tls-cert'),
+    new Option('--tls-key <file>', 'the private key for --tls-cert'),
     new Option(
       '--backups <folder>',
-      'take backups, and keep them in this folder or at s3://bucket/prefix (default: no backups)',
+      'write periodic backups to this folder or to s3://bucket/prefix (default: no backups)',
     ),
-    new Option('--backup-every <duration>', 'the time between two backups (default: 1h)').argParser(
-      positiveDuration,
+    new Option('--backup-every <duration>', 'the backup interval (default: 1h)').argParser(positiveDuration),
+    new Option('--backups-kept <count>', 'how many backups to keep (default: 24)').argParser(wholeNumber(1)),
+    new Option(
+      '--restore <file>',
+      'initialize a new data folder from this backup, including its key and secrets',
     ),
-    new Option('--backups-kept <count>', 'how many backups stay (default: 24)').argParser(wholeNumber(1)),
-    new Option('--restore <file>', 'fill a new data folder from this backup, with its key and secrets'),
     new Option(
       '--worker-timeout <duration>',
-      'how long a worker that is out of reach keeps its tasks; sets both the lease and the grace (default: a lease of 15s, and a grace of 3m after an orderly stop)',
+      'how long an unreachable worker keeps its tasks; sets both the lease and the grace period (default: a 15s lease, and a 3m grace period after a graceful hub shutdown)',
     ).argParser(positiveDuration),
     new Option(
       '--client-config <file>',
-      'a JSON file with the auth or sasl of a protected cluster, and the tls of --connect',
+      "a JSON file with a protected cluster's auth or sasl settings, and the tls settings for --connect",
     ),
   ]
   for (const option of options)

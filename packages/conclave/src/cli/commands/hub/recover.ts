@@ -6,10 +6,10 @@ import { dataFolderOf } from './with-access.ts'
 
 export function hubRecoverCommand(): Command {
   return new Command('recover')
-    .description('after the loss of two of three disks, go on with the data of this hub')
+    .description("recover from this hub's data after the other two hubs have lost their disks")
     .addHelpText(
       'after',
-      '\nThese data may lack the last writes.\n\nExample:\n  $ conclave hub recover --data ./data',
+      '\nThe most recent writes may be lost.\n\nExample:\n  $ conclave hub recover --data ./data',
     )
     .action(async (_values: object, command: Command) => {
       const { PeerFolder } = await import('@conclave/hub/peers')

@@ -21,30 +21,30 @@ const COLUMNS: readonly Column<HubGrant>[] = [
 
 export function hubSecretsCommand(): Command {
   return new Command('secrets')
-    .description('add, list and revoke the secrets of a hub, also while it runs')
+    .description("add, list and revoke a hub's secrets, even while it is running")
     .addCommand(
       accessCommand('add')
-        .argument('<name>', 'who gets the secret; audit lines show this name')
-        .description('print the URL with a new secret')
+        .argument('<name>', 'a name for the secret, which appears in the audit log')
+        .description('create a secret and print its URL')
         .addOption(
           new Option('--scope <scope>', 'what the secret allows').choices(HUB_SCOPES).default('work'),
         )
         .addOption(
-          repeatable('--queue <name>', "a queue to which the scope 'add' may add").default([], 'none'),
+          repeatable('--queue <name>', "a queue that the 'add' scope may add tasks to").default([], 'none'),
         )
         .action(add),
     )
-    .addCommand(accessCommand('list').description('list the names and the scopes').action(list))
+    .addCommand(accessCommand('list').description("list the secrets' names and scopes").action(list))
     .addCommand(
       accessCommand('revoke')
-        .argument('<name>', 'the name of the secret')
-        .description('remove a secret, and end its connections')
+        .argument('<name>', 'the secret name')
+        .description('revoke a secret and close its connections')
         .action(revoke),
     )
     .addHelpText(
       'after',
       `
-Scopes: add (only adds tasks to its queues), figures (sees only counts), read, work (all that an application does), operate.
+Scopes: add (only adds tasks to its queues), figures (only reads metrics), read, work (everything an application needs), operate.
 
 Example:
   $ conclave hub secrets add ops --scope operate --data ./data`,

@@ -33,10 +33,9 @@ export function dataFolderOf({ data }: HubValues): string {
 /** A command that reaches a hub through its folder, or with an operator's URL. */
 export function accessCommand(name: string): Command {
   return new Command(name).addOption(
-    new Option(
-      '-c, --connect <url>',
-      "the hub's URL with an operator's secret (default: the hub of --data)",
-    ).env('CONCLAVE_CONNECT'),
+    new Option('-c, --connect <url>', "the hub's operator URL (default: the hub that uses --data)").env(
+      'CONCLAVE_CONNECT',
+    ),
   )
 }
 

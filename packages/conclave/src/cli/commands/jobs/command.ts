@@ -48,7 +48,7 @@ export function jobsCommand(): Command {
   const change = (name: ChangeName, description: string, done: string): Command =>
     part(name, description)
       .argument('<job>')
-      .option('--json', 'as JSON, for programs')
+      .option('--json', 'print JSON')
       .action((id: string, options: JobValues, command: Command) =>
         withCluster(options, command, async cluster => {
           const job = await cluster.job(id)
@@ -61,31 +61,29 @@ export function jobsCommand(): Command {
       )
   return new Command('jobs')
     .description('list jobs, read their results, pause, retry, cancel or remove them')
+    .addCommand(part('list', 'list jobs, newest first').option('--json', 'print JSON').action(list))
     .addCommand(
-      part('list', 'list the jobs, the newest first').option('--json', 'as JSON, for programs').action(list),
-    )
-    .addCommand(
-      part('results', 'follow how the tasks end, as lines of JSON, until the last one')
-        .argument('<job>', 'the id of the job')
-        .option('--json', 'as lines of JSON, which is also the default')
+      part('results', 'stream task outcomes as JSON lines until the last task finishes')
+        .argument('<job>', 'the job ID')
+        .option('--json', 'print JSON lines (the default)')
         .action(results),
     )
     .addCommand(
-      part('show', 'show the state and the options of a job, why it waits, and why tasks have failed')
+      part('show', "show a job's state, options and failures, and why it is waiting")
         .argument('<job>')
-        .option('--json', 'as JSON, for programs')
+        .option('--json', 'print JSON')
         .action(show),
     )
     .addCommand(
-      part('logs', 'show what the tasks of a job tell and print: the last events that the nodes have kept')
+      part('logs', "show the recent logs and output of a job's tasks")
         .argument('<job>')
-        .option('-f, --follow', 'wait for further events until the job is over')
-        .option('--json', 'as lines of JSON, for programs')
+        .option('-f, --follow', 'keep streaming until the job finishes')
+        .option('--json', 'print lines of JSON')
         .action(logs),
     )
-    .addCommand(change('pause', 'start no further tasks; running ones finish', 'is paused'))
+    .addCommand(change('pause', 'pause a job; running tasks still finish', 'is paused'))
     .addCommand(change('resume', 'end a pause', 'goes on'))
-    .addCommand(change('retry', 'run the failed and cancelled tasks of a job again', 'runs again'))
+    .addCommand(change('retry', "retry a job's failed and cancelled tasks", 'runs again'))
     .addCommand(change('cancel', 'cancel a job; recorded results remain', 'is being cancelled'))
     .addCommand(change('remove', 'remove a job and its results', 'is removed'))
     .addHelpText('after', '\nExample:\n  $ conclave jobs list --connect zk1:2181,zk2:2181 --cluster words')

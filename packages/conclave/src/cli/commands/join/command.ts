@@ -25,17 +25,14 @@ interface JoinOptions extends ConnectionValues, NodeValues {
 /** `conclave join`: this process as one node of a cluster. */
 export function joinCommand(): Command {
   return addNodeOptions(addConnectionOptions(new Command('join')))
-    .description('be a node of a cluster until Ctrl-C: run its tasks, and lead it when elected')
+    .description('join a cluster as a node that runs tasks and can become the leader, until Ctrl-C')
     .addOption(
-      new Option(
-        '--id <name>',
-        'the name of this node, unique in the cluster (default: a random one)',
-      ).argParser(checkName),
+      new Option('--id <name>', 'a unique name for this node (default: random)').argParser(checkName),
     )
     .addOption(
       new Option(
         '--queue <name=slots>',
-        'serve only this queue, with slots of its own; may be repeated (default: all queues share --slots)',
+        'serve only this queue, with dedicated slots; may be repeated (default: all queues share --slots)',
       ).argParser(addQueue),
     )
     .option('--no-work-while-leading', 'as the leader, run only the tasks that no other node can run')

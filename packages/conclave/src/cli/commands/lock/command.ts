@@ -22,18 +22,21 @@ const OWNER_VARIABLE = 'CONCLAVE_LOCK_OWNER'
 /** `conclave lock`: a program that runs on one machine at a time. */
 export function lockCommand(): Command {
   return addProgramOptions(
-    new Command('lock').addArgument(pathArgument('the znode of the lock, such as /deploy')),
+    new Command('lock').addArgument(pathArgument("the lock's znode path, such as /deploy")),
   )
     .description('wait for a lock, and run a program while holding it')
     .addOption(
       new Option(
         '--timeout <duration>',
-        'how long to connect and to wait for the lock; 0: do not wait for other holders',
+        'how long to wait for the connection and the lock; 0 fails immediately if the lock is held',
       ).argParser(duration),
     )
-    .option('--shared', 'run beside others with --shared, but not beside one without it')
+    .option('--shared', 'take a shared (read) lock instead of an exclusive one')
     .addOption(
-      new Option('--permits <count>', 'how many programs can run at a time, if all name the same number')
+      new Option(
+        '--permits <count>',
+        'allow this many holders at a time (a semaphore); all must pass the same number',
+      )
         .argParser(wholeNumber(1))
         .conflicts('shared'),
     )
@@ -41,7 +44,7 @@ export function lockCommand(): Command {
       'after',
       `${ENVIRONMENT_HELP}
 
-Exit codes: that of the program; ${ExitCode.notInTime} if the command did not get the lock in time; ${ExitCode.leaseLost} if the program had to end early.
+Exit codes: the program's own; ${ExitCode.notInTime} if waiting for the lock timed out; ${ExitCode.leaseLost} if the lock was lost and the program was stopped.
 
 Example:
   $ conclave lock --connect zk1:2181,zk2:2181 --timeout 5min /deploy -- ./deploy.sh`,

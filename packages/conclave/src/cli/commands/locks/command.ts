@@ -23,15 +23,15 @@ interface LocksValues extends ConnectionValues {
 export function locksCommand(): Command {
   return addConnectionOptions(
     new Command('locks').addArgument(
-      new Argument('[path]', 'where to search, with everything below')
+      new Argument('[path]', 'the subtree to search')
         .default('/')
         .argParser((path: string) => checkPath(path)),
     ),
   )
     .description(
-      'show the locks and elections in use, with their holders, waiters and deadlocks; take locks that outlive the command',
+      'show active locks and elections with their holders, waiters and deadlocks, or manage TTL locks',
     )
-    .option('--json', 'as one JSON object, for programs')
+    .option('--json', 'print one JSON object')
     .addHelpText(
       'after',
       `

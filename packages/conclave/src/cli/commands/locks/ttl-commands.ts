@@ -33,42 +33,44 @@ const SERVER_TIMEOUT_MS = 30_000
 /** `conclave locks acquire` */
 export function acquireCommand(): Command {
   return addTtl(addNames(subcommand('acquire', acquire)))
-    .description('take locks that outlive this command, all or none, and print the fencing token')
+    .description('atomically acquire locks that outlive this command, and print the fencing token')
     .option(
       '--timeout <duration>',
-      `how long to wait for other owners, before exit code ${ExitCode.notInTime} (default: no limit)`,
+      `how long to wait for other owners before exiting with code ${ExitCode.notInTime} (default: no limit)`,
       duration,
     )
-    .option('--no-reentrant', 'also wait for a lock that this owner holds already')
+    .option('--no-reentrant', 'wait even if this owner already holds the lock')
 }
 
 /** `conclave locks extend` */
 export function extendCommand(): Command {
   return addTtl(addNames(subcommand('extend', extend))).description(
-    'give the locks of an owner a new time to live, all or none',
+    "atomically reset the TTL of an owner's locks",
   )
 }
 
 /** `conclave locks release` */
 export function releaseCommand(): Command {
   return addNames(subcommand('release', release)).description(
-    'release locks of an owner, and fail unless it still held them all',
+    "release an owner's locks; fails if any of them was no longer held",
   )
 }
 
 /** `conclave locks release-all` */
 export function releaseAllCommand(): Command {
-  return subcommand('release-all', releaseAll).description('release all locks of an owner')
+  return subcommand('release-all', releaseAll).description('release all locks that an owner holds')
 }
 
 function subcommand(name: string, act: (use: Use) => Promise<void>): Command {
   const command = new Command(name)
   return command
-    .argument('<path>', 'the znode whose children are the locks, such as /deploys', (path: string) =>
-      checkPath(path),
+    .argument('<path>', "the locks' parent znode, such as /deploys", (path: string) => checkPath(path))
+    .requiredOption(
+      '--owner <text>',
+      "the holder's name; any command with the same owner can act on its locks",
+      parseOwner,
     )
-    .requiredOption('--owner <text>', 'every command with this text acts as the holder', parseOwner)
-    .option('--json', 'as one JSON object, for programs')
+    .option('--json', 'print one JSON object')
     .action(async () => {
       const { TtlLocks } = await import('@conclave/recipes')
       const [path, names = []] = command.processedArgs as [string, string[]?]
@@ -88,7 +90,7 @@ function addNames(command: Command): Command {
 function addTtl(command: Command): Command {
   return command.requiredOption(
     '--ttl <duration>',
-    "how long the locks last from now on, or 'forever'",
+    "the time to live, counted from now, or 'forever'",
     (text: string) => (text === 'forever' ? Infinity : positive(longDuration(text))),
   )
 }

@@ -11,8 +11,8 @@ import { withLockServers } from './with-lock-servers.ts'
 /** `conclave locks unblock` */
 export function unblockCommand(): Command {
   return new Command('unblock')
-    .description('free the locks that a restore has blocked, when all holders from before it have stopped')
-    .option('--json', 'as one JSON object, for programs')
+    .description('unblock locks after a restore; stop all earlier holders first')
+    .option('--json', 'print one JSON object')
     .action(unblock)
 }
 

@@ -17,11 +17,11 @@ interface LogOptions {
 /** `conclave log`: the transactions that a server has written, as text or as NDJSON. */
 export function logCommand(): Command {
   return new Command('log')
-    .description('show the transaction log of a ZooKeeper server, of this one or of Apache ZooKeeper')
-    .argument('<path>', "a data folder, or one file 'log.<zxid>' of it")
-    .option('-f, --follow', 'of a folder: go on with what its server writes, until Ctrl-C')
-    .option('--json', 'one JSON object per transaction, for programs')
-    .option('--with-data', 'also what was written to the znodes, in base64: it may be secret')
+    .description('show the transaction log of an embedded or Apache ZooKeeper server')
+    .argument('<path>', "a data folder, or a single 'log.<zxid>' file")
+    .option('-f, --follow', 'with a folder: stream new transactions until Ctrl-C')
+    .option('--json', 'print one JSON object per transaction')
+    .option('--with-data', 'include the written data in base64, which may contain secrets')
     .addHelpText(
       'after',
       `

@@ -90,14 +90,14 @@ export function nodesCommand(): Command {
   return addConnectionOptions(new Command('nodes'))
     .description('list the nodes with their role, load, slots, host and uptime')
     .addOption(clusterOption())
-    .option('--json', 'as JSON, for programs')
+    .option('--json', 'print JSON')
     .addHelpText(
       'after',
       `
-SLOTS is how many tasks a node runs at a time, and BUSY how many it runs now. 100 % CPU is one core.
+SLOTS is how many tasks a node can run at once, and BUSY is how many it is running. 100 % CPU is one core.
 CODE is a hash of the task modules that the node has loaded, and of their imports.
-A sick node fails tasks that succeed elsewhere. It gets only probes until one succeeds.
-The leader does not hear from an absent node. It may be dead, frozen or cut off.
+A sick node fails tasks that succeed elsewhere. It gets only trial tasks until one succeeds.
+An absent node has stopped responding to the leader. It may be dead, frozen or disconnected.
 
 Example:
   $ conclave nodes --connect zk1:2181,zk2:2181 --cluster words`,

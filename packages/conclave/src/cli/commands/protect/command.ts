@@ -16,11 +16,11 @@ interface ProtectValues extends ClusterValues {
 /** `conclave protect`: gives an open cluster a password. */
 export function protectCommand(): Command {
   return addConnectionOptions(new Command('protect'))
-    .description('give an open cluster a password, and keep its tasks')
+    .description('add a password to an unprotected cluster, keeping its tasks')
     .addOption(clusterOption())
     .option(
       '--out <file>',
-      'make a password, and write it to this new file for --client-config (default: use the credentials in --client-config)',
+      'generate a password, and write it to this new file for --client-config (default: use the credentials in --client-config)',
     )
     .addHelpText(
       'after',

@@ -14,31 +14,32 @@ import { reportChange } from './task.ts'
 
 const ACTIONS = {
   cancel: {
-    description: 'cancel a task and its children, or all tasks that match',
+    description: 'cancel a task and its children, or all matching tasks',
     methods: ['cancel', 'cancelAll'],
     one: { done: 'is cancelled', obstacle: 'has ended' },
     many: { noun: 'task', done: 'Cancelled', planned: 'Would cancel' },
   },
   'run-now': {
-    description: 'end the delay or the backoff of a task, or of all tasks that match',
+    description: 'skip the delay or backoff of a task, or of all matching tasks',
     methods: ['runNow', 'runAllNow'],
     one: { done: 'is due now', obstacle: 'is not delayed' },
     many: { noun: 'delayed task', done: 'Released', planned: 'Would release' },
   },
   retry: {
-    description: 'run a dead letter again, from the step that has failed, or all dead letters that match',
+    description: 'retry a dead letter from its failed step, or retry all matching dead letters',
     methods: ['retry', 'retryAll'],
     one: { done: 'runs again', obstacle: 'is no dead letter' },
     many: { noun: 'dead letter', done: 'Retried', planned: 'Would retry' },
   },
   discard: {
-    description: 'remove a dead letter, or all dead letters that match',
+    description: 'remove a dead letter, or all matching dead letters',
     methods: ['discard', 'discardAll'],
     one: { done: 'is removed', obstacle: 'is no dead letter' },
     many: { noun: 'dead letter', done: 'Removed', planned: 'Would remove' },
   },
   'remove-task': {
-    description: 'remove a task in any state and free its own id, or all tasks and outcomes that match',
+    description:
+      'remove a task in any state and free its custom ID, or remove all matching tasks and outcomes',
     methods: ['remove', 'removeAll'],
     one: { done: 'is removed', obstacle: 'does not exist' },
     many: { noun: 'task', done: 'Removed', planned: 'Would remove' },
@@ -51,12 +52,12 @@ const ENDED_STATES = ['succeeded', 'failed', 'cancelled'] as const
 
 const CLEARANCES = {
   empty: {
-    description: 'cancel all tasks of a queue, and remove its dead letters',
+    description: 'cancel all tasks in a queue and remove its dead letters',
     done: 'Emptied',
     planned: 'Would empty',
   },
   remove: {
-    description: 'empty a queue, and forget its settings, totals and keys',
+    description: 'empty a queue and delete its settings, totals and keys',
     done: 'Removed',
     planned: 'Would remove',
   },
@@ -85,16 +86,20 @@ export function actionCommand(verb: Verb): Command {
     command
       .addOption(new Option('-i, --input <json>', 'a corrected input').conflicts('all'))
       .addOption(
-        new Option('--from-step <name>', 'repeat this step, and all that began after it').conflicts('all'),
+        new Option('--from-step <name>', 'rerun this step and every step that started after it').conflicts(
+          'all',
+        ),
       )
-  command.addOption(new Option('--all <queue>', 'all tasks of this queue that match').argParser(queueName))
+  command.addOption(
+    new Option('--all <queue>', 'apply to all matching tasks in this queue').argParser(queueName),
+  )
   const common = command.options.length
   addFilterOptions(command).addOption(dryRunOption())
   if (verb === 'cancel') command.addOption(stateOption('only tasks in this state', OPEN_STATES))
   if (verb === 'remove-task')
     command.addOption(stateOption('only tasks in this state', [...OPEN_STATES, 'dead', ...ENDED_STATES]))
   if (verb === 'retry' || verb === 'run-now')
-    adderOf(command)('--spread <duration>', 'make the tasks due evenly over this time', text =>
+    adderOf(command)('--spread <duration>', "spread the tasks' start times evenly over this period", text =>
       longDuration(text),
     )
   const forMany = command.options.slice(common)
@@ -112,9 +117,9 @@ export function actionCommand(verb: Verb): Command {
 }
 
 export function changeCommand(): Command {
-  const command = part('change', 'change the time, the priority or the input of a task that does not run')
+  const command = part('change', 'change the start time, priority or input of a task that is not running')
   const add = adderOf(command.addArgument(idArgument()))
-  add('--delay <duration>', 'how long the task waits from now on', text => longDuration(text))
+  add('--delay <duration>', 'the new delay, counted from now', text => longDuration(text))
   command.addOption(
     new Option('--at <time>', 'do not start before this time, such as 2030-01-31T09:00')
       .argParser(time)

@@ -17,16 +17,16 @@ interface AddValues extends PartValues, NewTaskValues {
 }
 
 export function addCommand(): Command {
-  const command = part('add', 'add one task or many, and print their ids', 'lines of JSON')
+  const command = part('add', 'add one or more tasks and print their IDs', 'lines of JSON')
     .addArgument(queueArgument())
     .argument('<task>', "the task, such as 'deliver' or 'webhooks#deliver'")
-    .option('--wait', 'print the results instead, in the order of the inputs')
+    .option('--wait', 'wait for the tasks and print their results instead, in input order')
   return addNewTaskOptions(command)
     .addOption(
-      new Option('--encoding <name>', "with 'rich', tasks may return dates, bytes and the like").choices([
-        'json',
-        'rich',
-      ]),
+      new Option(
+        '--encoding <name>',
+        "use 'rich' to let tasks return dates, binary data and other non-JSON values",
+      ).choices(['json', 'rich']),
     )
     .addHelpText(
       'after',

@@ -50,7 +50,7 @@ export function queuesCommand(): Command {
     ],
   }
   const command = new Command('queues').description(
-    'add tasks to queues, look at them, and retry dead letters',
+    'add tasks to queues, inspect them, and retry dead letters',
   )
   for (const [group, parts] of Object.entries(groups))
     for (const part of parts) command.addCommand(part.helpGroup(group))

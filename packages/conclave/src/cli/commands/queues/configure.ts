@@ -47,41 +47,41 @@ const SETTINGS = {
 type Flag = keyof typeof SETTINGS
 
 export function configureCommand(): Command {
-  const command = part('configure', 'change the limits of a queue for the whole cluster').addArgument(
+  const command = part('configure', "change a queue's cluster-wide limits and settings").addArgument(
     queueArgument(),
   )
   const add = adderOf(command)
-  add('--concurrency <count>', 'how many tasks run at a time', wholeNumber(1))
-  add('--rate <count/period>', "how many tasks start in a period: '10/s', '100/5min'", rate)
-  add('--key-concurrency <count>', 'how many tasks with the same key run at a time', wholeNumber(1))
-  add('--key-rate <count/period>', 'how many tasks with the same key start in a period', rate)
+  add('--concurrency <count>', 'maximum number of tasks running at once', wholeNumber(1))
+  add('--rate <count/period>', "rate limit for starting tasks, such as '10/s' or '100/5min'", rate)
+  add('--key-concurrency <count>', 'maximum number of tasks running at once per key', wholeNumber(1))
+  add('--key-rate <count/period>', 'rate limit per key', rate)
   add(
     '--lease <duration>',
-    "how long an absent worker of a hub keeps the running tasks, up to the hub's --worker-timeout",
+    "with a hub: how long a silent worker keeps its running tasks, up to the hub's --worker-timeout",
     positiveDuration,
   )
   add(
     '--max-size <size>',
-    'the queue is full at this size of its tasks and dead letters (at first: 256MB)',
+    "maximum total size of the queue's tasks and dead letters (initially: 256MB)",
     size,
   )
-  add(
-    '--retention <duration>',
-    'how long the outcome of a task can be read; 0 keeps none (at first: 1h)',
-    retention,
-  )
-  add('--dead-letter-time <duration>', 'how long a dead letter stays; 0 keeps none (at first: 14d)', text =>
+  add('--retention <duration>', 'how long to keep task outcomes; 0 keeps none (initially: 1h)', retention)
+  add('--dead-letter-time <duration>', 'how long to keep dead letters; 0 keeps none (initially: 14d)', text =>
     longDuration(text),
   )
-  add('--max-outcomes <count>', 'keep only this many outcomes, the newest', wholeNumber(1))
-  add('--max-dead-letters <count>', 'keep only this many dead letters, the newest', wholeNumber(1))
-  add('--failure-task <task>', 'add this task when a task fails for good, with its id and error', taskName)
-  add('--failure-queue <queue>', 'the queue of the --failure-task (default: this queue)', queueName)
+  add('--max-outcomes <count>', 'keep only this many of the newest outcomes', wholeNumber(1))
+  add('--max-dead-letters <count>', 'keep only this many of the newest dead letters', wholeNumber(1))
+  add(
+    '--failure-task <task>',
+    "when a task fails permanently, add this task with the failed task's ID and error",
+    taskName,
+  )
+  add('--failure-queue <queue>', 'the queue for --failure-task (default: this queue)', queueName)
   return command
     .option('--keep-details', 'also keep the inputs, workers and logs of tasks that succeed')
-    .option('--names-take-turns', 'let task names take turns, instead of keeping the order of the adds')
+    .option('--names-take-turns', 'schedule task names round-robin, instead of first in, first out')
     .addOption(
-      new Option('--reset <settings>', 'restore the defaults of these settings; may be repeated')
+      new Option('--reset <settings>', 'reset these settings to their defaults; may be repeated')
         .choices(Object.keys(SETTINGS))
         .argParser(flags),
     )
@@ -98,7 +98,7 @@ export function pauseCommand(verb: 'pause' | 'resume'): Command {
   const isPaused = verb === 'pause'
   return part(
     verb,
-    isPaused ? 'start no further tasks; running ones finish, and adding works' : 'end a pause',
+    isPaused ? 'pause a queue; running tasks still finish, and you can still add tasks' : 'end a pause',
   )
     .addArgument(queueArgument())
     .action((name: string, _options: PartValues, command: Command) =>

@@ -12,9 +12,9 @@ interface EndWaitsValues extends PartValues {
 }
 
 export function endWaitsCommand(): Command {
-  return part('end-waits', 'end the waits after a RetryLaterError, such as for a 429')
+  return part('end-waits', 'clear the waits caused by a RetryLaterError, for example after an HTTP 429')
     .addArgument(queueArgument())
-    .option('--key <key>', 'end only the waits of this key', taskKey)
+    .option('--key <key>', "clear only this key's waits", taskKey)
     .action((name: string, options: EndWaitsValues, command: Command) =>
       withCluster(options, command, async (cluster, signal) => {
         await existingQueue(cluster, name, signal)

@@ -24,10 +24,10 @@ const COLUMNS: readonly Column<FailureGroup>[] = [
 ]
 
 export function errorsCommand(): Command {
-  return addFilterOptions(part('errors', 'group the dead letters of a queue by task and error'))
+  return addFilterOptions(part('errors', "group a queue's dead letters by task and error"))
     .addArgument(queueArgument())
     .addOption(
-      new Option('--state <state>', 'which tasks to group; delayed tasks wait for their next attempt')
+      new Option('--state <state>', 'which tasks to group; delayed tasks are those waiting for a retry')
         .choices(Object.keys(NOUNS))
         .default('dead'),
     )

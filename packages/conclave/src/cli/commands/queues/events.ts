@@ -14,10 +14,10 @@ interface EventsValues extends PartValues {
 }
 
 export function eventsCommand(): Command {
-  return part('events', 'follow the changes of all tasks of a queue, until Ctrl-C', 'lines of JSON')
+  return part('events', "stream a queue's task events until Ctrl-C", 'lines of JSON')
     .addArgument(queueArgument())
-    .option('--results', 'show what each task has returned')
-    .option('--progress', 'also show what running tasks pass to progress')
+    .option('--results', 'include task results')
+    .option('--progress', 'include progress updates from running tasks')
     .action(follow)
 }
 

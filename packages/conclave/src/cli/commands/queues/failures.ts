@@ -10,7 +10,11 @@ import { part, queueArgument, type PartValues } from './part.ts'
 import { exactDuration, timeOf } from './text.ts'
 
 export function failuresCommand(): Command {
-  return part('failures', 'follow the failed attempts of one queue or of all, until Ctrl-C', 'lines of JSON')
+  return part(
+    'failures',
+    'stream failed attempts from one queue or all queues, until Ctrl-C',
+    'lines of JSON',
+  )
     .addArgument(queueArgument().argOptional())
     .action(follow)
 }

@@ -8,16 +8,16 @@ export type FilterValues = Omit<TaskFilter, 'state' | 'matchOwnIds'> & { readonl
 /** Adds the flags that choose tasks of a queue. */
 export function addFilterOptions(command: Command): Command {
   const options = [
-    ['--task <name>', 'only the tasks with this name', text],
-    ['--key <key>', 'only the tasks with this key, order key or own id', text],
+    ['--task <name>', 'only tasks with this name', text],
+    ['--key <key>', 'only tasks with this key, order key or custom ID', text],
     [
       '--since <time>',
-      'only tasks that ended, or else were added, from this time on: 2030-01-31, 2030-01-31T09:00, or 2h for ago',
+      'only tasks that finished (if unfinished, were added) since this time: 2030-01-31, 2030-01-31T09:00, or 2h for two hours ago',
       pastTime,
     ],
-    ['--until <time>', 'only tasks that ended, or else were added, before this time', pastTime],
-    ['--error <text>', 'only the tasks with this text in an error of any attempt', text],
-    ['--error-pattern <pattern>', "only the tasks of this group of 'conclave queues errors'", text],
+    ['--until <time>', 'only tasks that finished (if unfinished, were added) before this time', pastTime],
+    ['--error <text>', "only tasks with this text in any attempt's error", text],
+    ['--error-pattern <pattern>', "only tasks in this group from 'conclave queues errors'", text],
   ] as const
   for (const [flags, description, parse] of options)
     command.addOption(new Option(flags, description).argParser<string | number>(parse))

@@ -6,7 +6,7 @@ import { jsonLine } from '../../terminal/output.ts'
 import { idArgument, part, taskOf, type PartValues } from './part.ts'
 
 export function inputCommand(): Command {
-  return part('input', 'write the whole input of a task as JSON')
+  return part('input', "print a task's full input as JSON")
     .addArgument(idArgument())
     .action((id: string, options: PartValues, command: Command) =>
       withCluster(options, command, async (cluster, signal) => {

@@ -49,21 +49,20 @@ const NAME_COLUMNS: readonly Column<TaskNameStats>[] = [
 ]
 
 export function listCommand(): Command {
-  return part('list', 'list the queues, and count their tasks').action(
-    (options: PartValues, command: Command) =>
-      withCluster(options, command, async (cluster, signal) => {
-        const queues = await fromLeader(cluster, cluster.queues.list({ signal }), signal)
-        const whenEmpty = "The cluster has no queues: 'conclave queues add' creates one."
-        await printRows(QUEUE_COLUMNS, queues, { ...options, whenEmpty })
-        if (options.json === true) return
-        for (const queue of queues)
-          for (const reason of waitsOf(queue, 'brief')) say(`Queue ${queue.name} waits: ${reason}`)
-      }),
+  return part('list', 'list queues with their task counts').action((options: PartValues, command: Command) =>
+    withCluster(options, command, async (cluster, signal) => {
+      const queues = await fromLeader(cluster, cluster.queues.list({ signal }), signal)
+      const whenEmpty = "The cluster has no queues: 'conclave queues add' creates one."
+      await printRows(QUEUE_COLUMNS, queues, { ...options, whenEmpty })
+      if (options.json === true) return
+      for (const queue of queues)
+        for (const reason of waitsOf(queue, 'brief')) say(`Queue ${queue.name} waits: ${reason}`)
+    }),
   )
 }
 
 export function showCommand(): Command {
-  return part('show', 'show the settings of a queue, and its figures for each task name')
+  return part('show', "show a queue's settings, and its metrics by task name")
     .addArgument(queueArgument())
     .action((name: string, options: PartValues, command: Command) =>
       withCluster(options, command, async (cluster, signal) => {

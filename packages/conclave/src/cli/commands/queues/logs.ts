@@ -11,13 +11,9 @@ interface LogsValues extends PartValues {
 }
 
 export function logsCommand(): Command {
-  return part(
-    'logs',
-    'show what a task tells and prints; the lines of failed attempts are durable',
-    'lines of JSON',
-  )
+  return part('logs', "show a task's logs and output; logs of failed attempts are persisted", 'lines of JSON')
     .addArgument(idArgument())
-    .option('-f, --follow', 'wait for further events until the task ends')
+    .option('-f, --follow', 'keep streaming until the task finishes')
     .action(logs)
 }
 

@@ -16,10 +16,13 @@ import { expiry, longDuration, time, wholeNumber } from '../../input/quantities.
 import { retention } from './configure.ts'
 
 const KEYS = {
-  id: ['--id', 'your own id; add nothing while a task with this id, or its outcome, is kept'],
+  id: ['--id', 'a custom ID; the add is skipped while a task or outcome with this ID exists'],
   orderKey: ['--order-key', 'tasks with the same order key run one at a time, in order'],
-  key: ['--key', 'whom the task is for; keys take turns, and can be limited (default: the order key)'],
-  dedupKey: ['--dedup-key', 'add nothing while a task with this key has not ended'],
+  key: [
+    '--key',
+    'the tenant or group that the task belongs to, for fair scheduling and per-key limits (default: the order key)',
+  ],
+  dedupKey: ['--dedup-key', 'skip the add if an unfinished task has this key'],
   debounceKey: ['--debounce-key', 'replace a waiting task with this key; use it with --delay'],
 } as const
 
@@ -41,14 +44,14 @@ export interface NewTaskValues
 
 export function addNewTaskOptions(command: Command): Command {
   const add = adderOf(command)
-  addListOptions(
-    command.addOption(repeatable('-i, --input <json>', 'the input of a task').default([], 'none')),
-  )
+  addListOptions(command.addOption(repeatable('-i, --input <json>', 'the task input').default([], 'none')))
   addAttemptOptions(command)
-  add('--max-losses <count>', 'how many deaths of its worker use no attempt (default: 0)', wholeNumber(0))
-  add('--delay <duration>', 'how long the task waits before its first attempt (default: 0)', text =>
-    longDuration(text),
+  add(
+    '--max-losses <count>',
+    'how many times the task can lose its worker without using an attempt (default: 0)',
+    wholeNumber(0),
   )
+  add('--delay <duration>', 'delay before the first attempt (default: 0)', text => longDuration(text))
   command.addOption(
     new Option('--at <time>', 'do not start before this time, such as 2030-01-31T09:00')
       .argParser(time)
@@ -56,10 +59,10 @@ export function addNewTaskOptions(command: Command): Command {
   )
   add(
     '--expires-in <duration>',
-    'begin no attempt later than this after the add; the task then fails',
+    'expire this long after being added: the task fails instead of starting an attempt',
     expiry,
   )
-  add('--expires-at <time>', 'begin no attempt after this time; the task then fails', time)
+  add('--expires-at <time>', 'expire at this time: the task fails instead of starting an attempt', time)
   add('--priority <number>', 'tasks with a higher number start first (default: 0)', priority)
   command.addOption(needsOption())
   for (const name of KEY_NAMES) {
@@ -70,17 +73,19 @@ export function addNewTaskOptions(command: Command): Command {
       new Option(`${flag}-field <field>`, `take ${flag} from this field of each input`).conflicts(name),
     )
   }
-  add('--dedup-time <duration>', 'the dedup key lasts at least this long after the add (default: 0)', text =>
-    longDuration(text),
+  add(
+    '--dedup-time <duration>',
+    'deduplicate for at least this long after the task is added (default: 0)',
+    text => longDuration(text),
   )
   add(
     '--retention <duration>',
-    "how long its outcome and its id stay; may be 0 (default: the queue's)",
+    "how long to keep its outcome and ID; may be 0 (default: the queue's setting)",
     retention,
   )
   add(
     '--dead-letter-time <duration>',
-    "how long it stays as a dead letter; may be 0 (default: the queue's)",
+    "how long to keep it as a dead letter; may be 0 (default: the queue's setting)",
     text => longDuration(text),
   )
   return command

@@ -13,15 +13,15 @@ export function part(name: string, description: string, json: 'JSON' | 'lines of
   return addConnectionOptions(new Command(name))
     .description(description)
     .addOption(clusterOption())
-    .option('--json', `as ${json}, for programs`)
+    .option('--json', `print ${json}`)
 }
 
 export function queueArgument(): Argument {
-  return new Argument('<queue>', 'the name of the queue').argParser(queueName)
+  return new Argument('<queue>', 'the queue name').argParser(queueName)
 }
 
 export function idArgument(): Argument {
-  return new Argument('<id>', 'the id of the task, such as 12-345, or QUEUE/OWN-ID').argParser(taskId)
+  return new Argument('<id>', 'a task ID such as 12-345, or QUEUE/CUSTOM-ID').argParser(taskId)
 }
 
 /** Refuses the usual mistakes before the command connects. The cluster has the complete rule. */

@@ -24,12 +24,13 @@ interface ResultsOptions {
 }
 
 export function resultCommand(): Command {
-  return part('result', 'wait for the end of a task, and write what it returns as JSON')
+  return part('result', 'wait for a task to finish and print its result as JSON')
     .addArgument(idArgument())
     .addOption(
-      new Option('--timeout <duration>', 'then give up with the exit code 124 (default: never)').argParser(
-        positiveDuration,
-      ),
+      new Option(
+        '--timeout <duration>',
+        'give up after this long and exit with code 124 (default: never)',
+      ).argParser(positiveDuration),
     )
     .action((id: string, options: PartValues & { readonly timeout?: number }, command: Command) =>
       withCluster(options, command, async (cluster, signal) =>

@@ -30,10 +30,10 @@ export function taskCommand(): Command {
 }
 
 export function sendCommand(): Command {
-  return part('send', 'send an event to a task, which gets it from waitFor')
+  return part('send', 'send an event to a task, which receives it through waitFor')
     .addArgument(idArgument())
-    .argument('<event>', 'the name of the event')
-    .option('-i, --input <json>', 'the value of the event', 'null')
+    .argument('<event>', 'the event name')
+    .option('-i, --input <json>', 'the event payload', 'null')
     .addHelpText('after', `\nExample:\n  $ conclave queues send 12-345 approved --input '{"by": "Ada"}'`)
     .action(
       (id: string, event: string, options: PartValues & { readonly input: string }, command: Command) => {

@@ -103,21 +103,23 @@ const COLUMNS: Readonly<Record<QueuedTaskState, readonly TaskColumn[]>> = {
 const MIXED_COLUMNS = [ID, TASK, STATE, ATTEMPTS, ADDED, ended('ENDED'), RESULT, ERROR]
 
 export function tasksCommand(): Command {
-  return listing('tasks', 'list the tasks of a queue that have no outcome, and its dead letters')
-    .addOption(stateOption('only these tasks; the last three are retained outcomes', Object.keys(COLUMNS)))
+  return listing('tasks', "list a queue's unfinished tasks and dead letters")
+    .addOption(
+      stateOption('only tasks in these states; the last three are retained outcomes', Object.keys(COLUMNS)),
+    )
     .action(list)
 }
 
 export function deadCommand(): Command {
-  return listing('dead', 'list the dead letters of a queue, with their inputs and errors').action(
+  return listing('dead', "list a queue's dead letters with their inputs and errors").action(
     (name: string, others: string[], options: TasksValues, command: Command) =>
       list(name, others, { ...options, state: 'dead' }, command),
   )
 }
 
 export function findCommand(): Command {
-  return part('find', 'find the tasks of all queues and states by their key, the newest first')
-    .argument('<key>', 'a key, an order key, or the own id of a task')
+  return part('find', 'find tasks by key across all queues and states, newest first')
+    .argument('<key>', 'a key, order key or custom ID')
     .addOption(
       new Option('--limit <count>', 'how many to list').default(100).argParser(wholeNumber(1, MAX_PAGE)),
     )
@@ -145,7 +147,7 @@ function listing(name: string, description: string): Command {
       ...(earlier ?? []),
       queueName(text),
     ])
-    .option('--newest', 'start with the newest, instead of the oldest')
+    .option('--newest', 'list the newest first, instead of the oldest')
     .addOption(new Option('--limit <count>', 'how many to list').default(100).argParser(wholeNumber(1)))
     .addOption(new Option('--offset <count>', 'how many to skip').argParser(wholeNumber(0)))
 }

@@ -14,14 +14,14 @@ interface RepairValues extends ClusterValues {
 /** `conclave repair`: sets the damaged records of a cluster aside. */
 export function repairCommand(): Command {
   return addConnectionOptions(new Command('repair'))
-    .description('set damaged records of queues, jobs and schedules aside, and say what is lost')
+    .description('quarantine damaged queue, job and schedule records, and report what was lost')
     .addOption(clusterOption())
-    .option('--dry-run', 'change nothing, and say what may be lost')
-    .option('--json', 'as one JSON array, for programs')
+    .option('--dry-run', 'report what may be lost, without changing anything')
+    .option('--json', 'print one JSON array')
     .addHelpText(
       'after',
       `
-The cluster keeps a copy of each damaged znode in its folder set-aside, and of each damaged object in that of its store.
+Damaged znodes are copied to the cluster's set-aside folder, and damaged objects to the store's.
 
 Example:
   $ conclave repair --connect zk1:2181,zk2:2181 --cluster words`,

@@ -13,19 +13,21 @@ interface RestartValues extends ClusterValues {
 /** `conclave restart`: a rolling restart of a program that `conclave up` runs. */
 export function restartCommand(): Command {
   return addConnectionOptions(new Command('restart'))
-    .description("replace the copies of 'conclave up' one at a time, and stop at a version that fails")
-    .argument('[host]', 'the name of a host, or the id of an agent (default: all)')
-    .option('--name <program>', 'the program to restart (default: the agents without a name)')
+    .description(
+      "do a rolling restart of the replicas (copies) under 'conclave up'; stops if the new version fails",
+    )
+    .argument('[host]', 'a host name or agent ID (default: all)')
+    .option('--name <program>', 'the program to restart (default: unnamed agents)')
     .addOption(clusterOption())
     .addOption(
-      new Option('--trial <duration>', 'how long each new copy must stay healthy (default: 2s)').argParser(
+      new Option('--trial <duration>', 'how long each new replica must stay healthy (default: 2s)').argParser(
         duration,
       ),
     )
     .addHelpText(
       'after',
       `
-Put the new files on each host first. Ctrl-C stops the restart, and the remaining copies keep running.
+Deploy the new files to each host first. Ctrl-C stops the restart, and the remaining replicas keep running.
 
 Examples:
   $ conclave restart --name web

@@ -35,16 +35,19 @@ interface RestoreValues extends Omit<ClusterValues, 'cluster'> {
 /** `conclave restore`: fills a cluster from a file of `conclave backup`. */
 export function restoreCommand(): Command {
   return addConnectionOptions(new Command('restore'))
-    .description('bring a cluster back from a backup, on any servers and under any name')
-    .argument('<file>', "a file of 'conclave backup', or a hub's backup at s3://bucket/prefix/backups/NAME")
+    .description('restore a cluster from a backup, optionally to other servers or under another name')
+    .argument('<file>', "a file from 'conclave backup', or a hub's backup at s3://bucket/prefix/backups/NAME")
     .addOption(clusterOption().default(undefined, 'its name in the backup'))
-    .option('--force', 'delete the queues, jobs and schedules that the cluster has')
-    .option('--replace-znodes', "set configurations and other znodes back to a hub's backup, too")
-    .option('--dry-run', 'only say what the restore would replace')
+    .option('--force', "delete the cluster's existing queues, jobs and schedules")
+    .option(
+      '--replace-znodes',
+      "also revert configurations and other znodes to their state in a hub's backup",
+    )
+    .option('--dry-run', 'show what would be replaced, without changing anything')
     .option('--paused', 'leave all queues paused')
-    .option('--check', 'only check the file, say what it contains, and fail if it is incomplete')
+    .option('--check', 'only validate the file and show its contents; fails if it is incomplete')
     .addOption(valuesFolderOption())
-    .option('--json', 'as JSON, for programs')
+    .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  $ conclave restore shop.backup --connect zk1:2181,zk2:2181 --paused')
     .action(restore)
 }

@@ -29,30 +29,28 @@ interface RunOptions extends ConnectionValues, InputValues, JobValues {
 /** `conclave run`: one job, from its inputs to its results. */
 export function runCommand(): Command {
   const command = addConnectionOptions(new Command('run'), {
-    servers: 'the servers of a cluster that runs',
-    otherwise: 'a cluster is started on this machine for the job',
+    servers: 'the servers of a running cluster',
+    otherwise: 'start a local cluster for this job',
   })
-    .description(
-      'run an exported function of a module over many inputs, one task each, and write the results as NDJSON',
-    )
-    .argument('<task>', "'./tasks.js#countWords': a function of a JavaScript or TypeScript file")
+    .description('run an exported function once per input, in parallel, and write the results as NDJSON')
+    .argument('<task>', "a function in a JavaScript or TypeScript file, such as './tasks.js#countWords'")
   addInputOptions(command)
-    .option('-o, --output <file>', 'where the results go (default: standard output)')
-    .option('--unordered', 'write results as they come, not in the order of the inputs')
+    .option('-o, --output <file>', 'the file to write results to (default: standard output)')
+    .option('--unordered', 'write results as they arrive, instead of in input order')
     .option(
       '--envelope',
-      'write {"index", "file", "value" or "error", "attempt", "worker", "codeVersion"} for each task, failed ones too',
+      'write {"index", "file", "value" or "error", "attempt", "worker", "codeVersion"} for each task, including failed tasks',
     )
   return addJobOptions(command)
     .addOption(
       new Option('--cluster <name>', "the name of that cluster (default: 'default')").argParser(checkName),
     )
     .option('--wait', 'wait for nodes if that cluster has none, or does not exist yet')
-    .option('--detach', "print the job's id and end; 'conclave jobs' shows the results (with --connect)")
+    .option('--detach', "with --connect: print the job ID and exit; read the results with 'conclave jobs'")
     .addOption(
       new Option(
         '--job-id <name>',
-        'the id of the job; if it exists, nothing is submitted again (with --detach)',
+        'with --detach: a custom job ID; nothing is submitted if the job already exists',
       ).argParser(checkName),
     )
     .addOption(nodesOption())

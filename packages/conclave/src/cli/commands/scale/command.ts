@@ -17,21 +17,17 @@ interface ScaleOptions extends ClusterValues {
 /** `conclave scale`: how many nodes all hosts together keep alive. */
 export function scaleCommand(): Command {
   return addConnectionOptions(new Command('scale'))
-    .description('set how many nodes or copies of a program all its agents together keep alive')
-    .argument('[nodes]', 'the number of nodes', wholeNumber(1, 10_000))
-    .option('--name <program>', 'the program to scale (default: the agents without a name)')
+    .description("set or autoscale the total number of nodes, or of a program's replicas (copies)")
+    .argument('[nodes]', 'the total number of nodes or replicas', wholeNumber(1, 10_000))
+    .option('--name <program>', 'the program to scale (default: unnamed agents)')
     .addOption(clusterOption())
     .addOption(
-      new Option('--min <nodes>', 'follow the work, with at least this number; 0 needs a hub').argParser(
+      new Option('--min <nodes>', 'the minimum for autoscaling; 0 requires a hub').argParser(
         wholeNumber(0, 10_000),
       ),
     )
-    .addOption(
-      new Option('--max <nodes>', 'follow the work, with at most this number').argParser(
-        wholeNumber(1, 10_000),
-      ),
-    )
-    .option('--reset', 'let each agent keep its own number of nodes again')
+    .addOption(new Option('--max <nodes>', 'the maximum for autoscaling').argParser(wholeNumber(1, 10_000)))
+    .option('--reset', 'remove the target, so that each agent uses its own count again')
     .addHelpText(
       'after',
       '\nExamples:\n  $ conclave scale --name worker --min 0 --max 8\n  $ conclave scale 20 --connect zk1:2181,zk2:2181\n  $ conclave scale --min 2 --max 20 --connect zk1:2181,zk2:2181',

@@ -17,28 +17,28 @@ export function scheduleCommand(): Command {
   return addProgramOptions(
     new Command('schedule')
       .argument('<times>', 'a cron expression: minute, hour, day of the month, month, day of the week')
-      .addArgument(pathArgument('the znode of the schedule, such as /backup')),
+      .addArgument(pathArgument("the schedule's znode path, such as /backup")),
   )
-    .description('run a program at the times of a cron expression, each time on one machine')
+    .description('run a program on a cron schedule, with each run on one machine')
     .addOption(
-      new Option('--time-zone <name>', 'such as Europe/Berlin (default: the time zone of the machine)'),
+      new Option('--time-zone <name>', "a time zone such as Europe/Berlin (default: this machine's)"),
     )
     .addOption(
-      new Option('--max-missed <count>', 'how many missed runs to make up for, the newest ones')
+      new Option('--max-missed <count>', 'how many of the most recent missed runs to catch up on')
         .default(1)
         .argParser(wholeNumber(0)),
     )
     .addOption(
-      new Option('--attempts <count>', 'how often to start a run whose machine dies')
+      new Option('--attempts <count>', 'maximum attempts per run if its machine dies')
         .default(1)
         .argParser(wholeNumber(1)),
     )
     .addHelpText(
       'after',
       `${ENVIRONMENT_HELP}
-CONCLAVE_SCHEDULED_TIME is the time for which the run is.
-Start the same command on every machine. It goes on until Ctrl-C or SIGTERM.
-To run a task of a cluster at certain times instead of a program, see 'conclave schedules'.
+CONCLAVE_SCHEDULED_TIME contains the time that the run was scheduled for.
+Start the same command on every machine. It runs until Ctrl-C or SIGTERM.
+To schedule a cluster task instead of a program, see 'conclave schedules'.
 
 Example:
   $ conclave schedule --connect zk1:2181,zk2:2181 '0 3 * * *' /backup -- ./backup.sh`,

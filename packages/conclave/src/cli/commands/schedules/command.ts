@@ -60,56 +60,56 @@ export function schedulesCommand(): Command {
         say(`Schedule ${schedule} is ${end}.`)
       })
   return new Command('schedules')
-    .description('run tasks of a cluster at certain times, and list, pause or remove these schedules')
-    .addCommand(part('list', 'list the schedules').option('--json', 'as JSON, for programs').action(list))
+    .description('create, list, pause and remove cron schedules for tasks')
+    .addCommand(part('list', 'list the schedules').option('--json', 'print JSON').action(list))
     .addCommand(
       addJobOptions(part('set', 'create or replace a schedule'))
         .argument('<schedule>', 'its name')
         .argument('<times>', 'a cron expression: minute, hour, day of the month, month, day of the week')
-        .argument('<task>', 'the name of the task')
-        .option('-i, --input <json>', 'the input of the task', 'null')
-        .option('--time-zone <name>', 'such as Europe/Berlin (default: the time zone of this machine)')
+        .argument('<task>', 'the task name')
+        .option('-i, --input <json>', 'the task input', 'null')
+        .option('--time-zone <name>', "a time zone such as Europe/Berlin (default: this machine's)")
         .addOption(
-          new Option('--max-missed <count>', 'how many missed runs to make up for, the newest ones')
+          new Option('--max-missed <count>', 'how many of the most recent missed runs to catch up on')
             .default(1)
             .argParser(wholeNumber(0)),
         )
         .option('--queue <name>', 'add a task to this queue for each run (default: submit a job)', queueName)
-        .option('--key <key>', 'with --queue: whom the task is for; keys take turns', taskKey)
-        .option('--order-key <key>', 'with --queue: the tasks with this key run one at a time', taskKey)
         .option(
-          '--dedup-key <key>',
-          'with --queue: add nothing while a task with this key has not ended',
+          '--key <key>',
+          'with --queue: the tenant or group that the task belongs to, for fair scheduling',
           taskKey,
         )
+        .option('--order-key <key>', 'with --queue: the tasks with this key run one at a time', taskKey)
+        .option('--dedup-key <key>', 'with --queue: skip the run if an unfinished task has this key', taskKey)
         .option(
           '--max-losses <count>',
-          'with --queue: how many deaths of its worker use no attempt (default: 0)',
+          'with --queue: how many times the task can lose its worker without using an attempt (default: 0)',
           wholeNumber(0),
         )
         .option(
           '--dead-letter-time <duration>',
-          "with --queue: how long the task stays as a dead letter (default: the queue's)",
+          "with --queue: how long to keep the task as a dead letter (default: the queue's setting)",
           text => longDuration(text),
         )
         .option(
           '--expires-in <duration>',
-          'with --queue: begin no attempt later than this after the add',
+          'with --queue: expire the task this long after it is added',
           expiry,
         )
         .action(set),
     )
     .addCommand(
-      part('run-now', 'start a further run at once, and print the id of its task or job')
+      part('run-now', 'trigger an extra run now, and print its task or job ID')
         .argument('<schedule>')
         .action(runNow),
     )
     .addCommand(change('pause', 'pause a schedule', 'paused'))
-    .addCommand(change('resume', 'continue with the next time', 'active'))
+    .addCommand(change('resume', 'resume a schedule from its next scheduled time', 'active'))
     .addCommand(change('remove', 'remove a schedule', 'removed'))
     .addHelpText(
       'after',
-      `\nTo run any program at certain times, without a cluster, see 'conclave schedule'.\n\nExample:\n  $ conclave schedules set nightly '0 3 * * *' backup --cluster words`,
+      "\nTo schedule any program without a cluster, see 'conclave schedule'.\n\nExample:\n  $ conclave schedules set nightly '0 3 * * *' backup --cluster words",
     )
 }
 

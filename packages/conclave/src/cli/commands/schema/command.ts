@@ -5,8 +5,8 @@ import { print } from '../../terminal/line-writer.ts'
 /** `conclave schema`: what the other commands print with `--json`. */
 export function schemaCommand(): Command {
   return new Command('schema')
-    .description('describe what a command prints with --json, as JSON Schema')
-    .argument('[command...]', "such as 'jobs list' (default: list the commands)")
+    .description("print the JSON Schema of a command's --json output")
+    .argument('[command...]', "a command such as 'jobs list' (default: list the commands)")
     .addHelpText('after', '\nExample:\n  $ conclave schema jobs list')
     .action(showSchema)
 }

@@ -7,10 +7,10 @@ import { withCluster, type ClusterValues } from '../../connecting/with-cluster.t
 /** `conclave secret`: the key that encrypts the links between the nodes of a cluster. */
 export function secretCommand(): Command {
   return new Command('secret')
-    .description('replace the secret that encrypts the links between the nodes of a cluster')
+    .description('manage the secret that encrypts connections between nodes')
     .addCommand(
       addConnectionOptions(new Command('rotate'))
-        .description('replace the secret while the cluster runs')
+        .description('rotate the secret without downtime')
         .addOption(clusterOption())
         .action(rotate),
     )

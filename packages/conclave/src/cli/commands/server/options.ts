@@ -16,19 +16,23 @@ interface ServerOptions {
 
 export function addServerOptions(command: Command): Command {
   return command
-    .option('-d, --data-dir <folder>', "where its data is kept (default: this project's own folder)")
+    .option('-d, --data-dir <folder>', "the data folder (default: this project's data folder)")
     .option('--config <file>', "a 'zoo.cfg'; other options override its settings")
-    .option('--host <address>', 'where it listens; 0.0.0.0 for every interface (default: 127.0.0.1)')
+    .option('--host <address>', 'the address to listen on; 0.0.0.0 for all interfaces (default: 127.0.0.1)')
     .addOption(
-      new Option('-p, --port <number>', 'where it listens; 0 for any that is free (default: 2181)').argParser(
-        wholeNumber(0, 65_535),
-      ),
+      new Option(
+        '-p, --port <number>',
+        'the port to listen on; 0 picks a free port (default: 2181)',
+      ).argParser(wholeNumber(0, 65_535)),
     )
-    .option('--apache-passwords', 'until it ends, prepare the sessions for a move to Apache ZooKeeper')
+    .option(
+      '--apache-passwords',
+      'use Apache-compatible session passwords for this run, to prepare a migration to Apache ZooKeeper',
+    )
 }
 
 export function logOption(): Option {
-  return new Option('--log <file>', "where its log goes (default: 'conclave-server.log' in the data folder)")
+  return new Option('--log <file>', "the log file (default: 'conclave-server.log' in the data folder)")
 }
 
 /** The absolute path of the data folder that the options of a command name. */

@@ -20,11 +20,11 @@ import { tellStarted } from './start.ts'
 /** `conclave server restart`: ends the server of a folder, and starts it in the background with the same settings. */
 export function restartCommand(): Command {
   return new Command('restart')
-    .description('stop the server and start it with the same settings; options change them')
+    .description('restart the server with the same settings, unless options override them')
     .addOption(logOption())
     .addHelpText(
       'after',
-      "\nThe server of 'embedded:DIR' gets a port, which other users can reach. To renew it on its private socket, stop it.\n\nExample:\n  $ conclave server restart --data-dir ./zookeeper",
+      "\nRestarting an 'embedded:DIR' server opens a port that other users can reach.\nTo keep it on its private socket, stop it instead, and your programs will start it again.\n\nExample:\n  $ conclave server restart --data-dir ./zookeeper",
     )
     .action((_options: object, command: Command) => restart(command))
 }

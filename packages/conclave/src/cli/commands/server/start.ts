@@ -9,7 +9,7 @@ import { folderOf, logOption, settingsOf } from './options.ts'
 /** `conclave server start`: the server as a process in the background. */
 export function startCommand(): Command {
   return new Command('start')
-    .description('run the server in the background; returns when it listens')
+    .description('start the server in the background, and wait until it is listening')
     .addOption(logOption())
     .addHelpText('after', '\nExample:\n  $ conclave server start --config zoo.cfg --log zookeeper.log')
     .action((_options: object, command: Command) => start(command))

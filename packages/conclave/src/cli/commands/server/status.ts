@@ -13,8 +13,8 @@ interface StatusOptions {
 /** `conclave server status`: whether a server runs on a folder, and its state. */
 export function statusCommand(): Command {
   return new Command('status')
-    .description('show whether the server runs, and its figures; exit code 1 if it does not run or answer')
-    .option('--json', 'as one JSON object, for programs')
+    .description("show the server's status and metrics; exits with code 1 if it is down or unresponsive")
+    .option('--json', 'print one JSON object')
     .addHelpText('after', '\nExample:\n  $ conclave server status --data-dir ./zookeeper --json')
     .action(status)
 }

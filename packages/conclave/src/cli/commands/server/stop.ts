@@ -7,7 +7,7 @@ import { folderOf } from './options.ts'
 /** `conclave server stop`: ends the server of a folder, whoever started it. */
 export function stopCommand(): Command {
   return new Command('stop')
-    .description('stop the server; returns when its process has ended')
+    .description('stop the server and wait for it to exit')
     .addHelpText('after', '\nExample:\n  $ conclave server stop --data-dir ./zookeeper')
     .action((_options: object, command: Command) => stop(command))
 }

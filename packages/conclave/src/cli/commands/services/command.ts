@@ -8,7 +8,7 @@ import { watchCommand } from './watch.ts'
 /** `conclave services`: the service registry, for people and for programs that do not use Conclave. */
 export function servicesCommand(): Command {
   return new Command('services')
-    .description('find services and their instances, and register programs as instances')
+    .description('discover services, and register programs as service instances')
     .addCommand(listCommand())
     .addCommand(watchCommand())
     .addCommand(registerCommand())

@@ -11,8 +11,8 @@ interface ListOptions extends RegistryValues {
 /** `conclave services list`: the instances that run now. */
 export function listCommand(): Command {
   return addRegistryOptions(new Command('list').argument('[service]', 'only this service'))
-    .description('show the instances of one service or of all')
-    .option('--json', 'one JSON object per instance, for programs')
+    .description('list the instances of one service or all services')
+    .option('--json', 'print one JSON object per instance')
     .action(list)
 }
 

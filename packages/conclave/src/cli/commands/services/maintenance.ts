@@ -12,11 +12,11 @@ interface MaintenanceOptions extends RegistryValues {
 export function maintenanceCommand(): Command {
   return addRegistryOptions(
     new Command('maintenance')
-      .argument('<service>', 'the name of the service')
-      .argument('<instance>', "its id, as 'conclave services list' shows it"),
+      .argument('<service>', 'the service name')
+      .argument('<instance>', "the instance ID, as shown by 'conclave services list'"),
   )
-    .description('let clients avoid an instance while it goes on running')
-    .option('--end', 'let clients use the instance again')
+    .description('put an instance in maintenance mode, so that clients avoid it')
+    .option('--end', 'end maintenance mode')
     .action(maintain)
 }
 

@@ -31,34 +31,37 @@ interface RegisterOptions extends RegistryValues {
 export function registerCommand(): Command {
   return addRegistryOptions(
     new Command('register')
-      .argument('<service>', 'the name of the service')
+      .argument('<service>', 'the service name')
       .addArgument(new Argument('<program...>', 'the program and its arguments, after --')),
   )
-    .description('run a program, and list it as an instance of a service while it is healthy')
-    .addOption(new Option('-p, --port <number>', 'the port of the program').argParser(wholeNumber(1, 65_535)))
+    .description('run a program, and register it as a service instance while it is healthy')
     .addOption(
-      new Option(
-        '--address <address>',
-        'where clients reach the program (default: the address of its own connection to the servers)',
+      new Option('-p, --port <number>', 'the port that the program listens on').argParser(
+        wholeNumber(1, 65_535),
       ),
     )
     .addOption(
       new Option(
-        '--id <id>',
-        'the name of the instance, unique in the service (default: a random one)',
-      ).argParser(checkName),
+        '--address <address>',
+        'the address to advertise to clients (default: the local address used to reach the servers)',
+      ),
     )
-    .addOption(repeatable('--tag <tag>', 'a word by which clients select instances').default([], 'none'))
+    .addOption(
+      new Option('--id <id>', 'an instance ID that is unique within the service (default: random)').argParser(
+        checkName,
+      ),
+    )
+    .addOption(repeatable('--tag <tag>', 'a tag that clients can filter instances by').default([], 'none'))
     .option('--zone <zone>', 'where the program runs, such as a data centre')
     .addOption(
-      new Option('--weight <number>', 'the share of requests that it can take (default: 1)').argParser(
+      new Option('--weight <number>', "the instance's load-balancing weight (default: 1)").argParser(
         parseWeight,
       ),
     )
     .addOption(formatOption())
     .addOption(checkOption().default([], 'whether the port accepts connections'))
     .addOption(
-      new Option('--interval <duration>', 'the pause between two checks (default: 5s)').argParser(
+      new Option('--interval <duration>', 'the health check interval (default: 5s)').argParser(
         positiveDuration,
       ),
     )
@@ -66,8 +69,8 @@ export function registerCommand(): Command {
     .addHelpText(
       'after',
       `
-The command ends with the program, and with its exit code. A request to stop first removes the instance, and
-then reaches the program.
+The command exits when the program does, with the same exit code. On a stop signal, it deregisters the instance
+before it forwards the signal to the program.
 
 Examples:
   $ conclave services register web --port 8080 --check http://127.0.0.1:8080/health -- node server.js

@@ -15,7 +15,7 @@ export interface RegistryValues extends ConnectionValues {
 
 export function addRegistryOptions(command: Command): Command {
   return addConnectionOptions(command).addOption(
-    new Option('--path <path>', 'the znode of the registry')
+    new Option('--path <path>', "the registry's znode path")
       .default('/services')
       .argParser((path: string) => checkPath(path)),
   )

@@ -50,17 +50,14 @@ export function serveCommand(): Command {
   const port = (flag: string, what: string): Option =>
     new Option(`--${flag} <port>`, what).argParser(wholeNumber(0, 65_535))
   return addAccessOptions(addRegistryOptions(new Command('serve')))
-    .description('serve clients of ZooKeeper, Consul, Eureka, DNS and Prometheus, until Ctrl-C')
+    .description('serve ZooKeeper, Consul, Eureka, DNS and Prometheus clients until Ctrl-C')
     .addOption(
-      port(
-        'zookeeper',
-        "serve a hub's znodes to ZooKeeper's clients on this port of the loopback address, usually 2181",
-      ),
+      port('zookeeper', "serve a hub's znodes to ZooKeeper clients on this loopback port, usually 2181"),
     )
     .addOption(
       new Option(
         '--zookeeper-trust <whom>',
-        'which users of this machine may use that port: owner is this user and root (default: owner)',
+        'which local users may use that port; owner means this user and root (default: owner)',
       ).choices(['owner', 'everybody']),
     )
     .addOption(port('consul', "serve Consul's HTTP API on this port, usually 8500"))
@@ -73,31 +70,30 @@ export function serveCommand(): Command {
       '127.0.0.1',
     )
     .addOption(formatOption())
-    .option('--datacenter <name>', "the name of the data centre in Consul's answers and in DNS", 'dc1')
+    .option('--datacenter <name>', 'the data centre name in Consul and DNS responses', 'dc1')
     .option(
       '--allow-checks <addresses>',
-      'what checks may call: addresses, networks such as 10.1.0.0/16, private, loopback, or none ' +
-        '(default: private, and loopback if --host is a loopback address)',
+      'allowed health check targets: addresses, networks such as 10.1.0.0/16, private, loopback, or none (default: private, and loopback if --host is a loopback address)',
       list,
     )
-    .option('--max-instances <number>', 'refuse more instances (default: 20000)', wholeNumber(0))
-    .option('--max-size <size>', 'the limit for all instances together (default: 128MiB)', size)
-    .option('--max-waiting <number>', 'refuse more blocking queries (default: 10000)', wholeNumber(0))
-    .option('--max-body-size <size>', 'refuse larger requests (default: 512KiB)', size)
+    .option('--max-instances <number>', 'maximum number of instances (default: 20000)', wholeNumber(0))
+    .option('--max-size <size>', 'maximum total size of all instances (default: 128MiB)', size)
+    .option('--max-waiting <number>', 'maximum number of blocking queries (default: 10000)', wholeNumber(0))
+    .option('--max-body-size <size>', 'maximum request body size (default: 512KiB)', size)
     .option(
       '--acl <list>',
-      "the access list of the znodes that it creates, such as 'auth::cdrwa' with --client-config (default: open to everybody)",
+      "the ACL for new znodes, such as 'auth::cdrwa' with --client-config (default: open to everybody)",
       parseAcl,
     )
-    .option('--read-only', 'refuse all writes of clients, and run no checks')
-    .option('--json', 'print the addresses as one JSON object, for programs')
+    .option('--read-only', 'reject all client writes and disable health checks')
+    .option('--json', 'print the addresses as one JSON object')
     .addHelpText(
       'after',
       `
 Port 0 means any free port. Several of these processes can serve at once.
 Without a token, every user of this machine may look up services, and only you may change them.
-With ${TOKEN_VARIABLE}, every HTTP client needs a token. ${READ_TOKEN_VARIABLE} is for those who only read.
-ZooKeeper's clients need no token. They get the rights of the secret in the hub's URL.
+With ${TOKEN_VARIABLE}, every HTTP client needs a token. ${READ_TOKEN_VARIABLE} sets a read-only token.
+ZooKeeper clients need no token. They get the permissions of the secret in the hub's URL.
 
 Examples:
   $ conclave services serve --zookeeper 2181

@@ -11,9 +11,9 @@ interface WatchOptions extends RegistryValues {
 
 /** `conclave services watch`: the instances of a service, and every change until Ctrl-C. */
 export function watchCommand(): Command {
-  return addRegistryOptions(new Command('watch').argument('<service>', 'the name of the service'))
-    .description('show the instances of a service, and what changes until Ctrl-C')
-    .option('--json', 'one JSON object per change, for programs')
+  return addRegistryOptions(new Command('watch').argument('<service>', 'the service name'))
+    .description("show a service's instances and stream changes until Ctrl-C")
+    .option('--json', 'print one JSON object per change')
     .action(watch)
 }
 

@@ -12,10 +12,10 @@ interface SnapshotOptions {
 /** `conclave snapshot`: the tree that a server has written, as text or as NDJSON. */
 export function snapshotCommand(): Command {
   return new Command('snapshot')
-    .description('show a snapshot of a ZooKeeper server, of this one or of Apache ZooKeeper')
-    .argument('<path>', "a data folder (its newest snapshot), or one file 'snapshot.<zxid>' of it")
-    .option('--json', 'NDJSON, for programs: the snapshot with its sessions, then one object per znode')
-    .option('--with-data', 'also what the znodes hold, in base64: it may be secret')
+    .description('show a snapshot from an embedded or Apache ZooKeeper server')
+    .argument('<path>', "a data folder (uses its newest snapshot), or a single 'snapshot.<zxid>' file")
+    .option('--json', 'print NDJSON: the snapshot with its sessions, then one object per znode')
+    .option('--with-data', 'include znode data in base64, which may contain secrets')
     .addHelpText(
       'after',
       '\nExamples:\n  $ conclave snapshot ./data\n  $ conclave snapshot --json ./data | tail -n +2 | head',

@@ -57,9 +57,9 @@ interface LiveStatus extends ClusterStatus, ListedElections {
 /** `conclave status`: what a cluster is doing. */
 export function statusCommand(): Command {
   return addConnectionOptions(new Command('status'))
-    .description('show the leader, the workers, the elections, the jobs and the queues of a cluster')
+    .description("show a cluster's leader, workers, elections, jobs and queues")
     .addOption(clusterOption())
-    .option('--json', 'as one JSON object, for programs')
+    .option('--json', 'print one JSON object')
     .addHelpText('after', '\nExample:\n  $ conclave status --connect zk1:2181,zk2:2181 --cluster words')
     .action(status)
 }

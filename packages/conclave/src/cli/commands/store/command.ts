@@ -27,37 +27,43 @@ export function storeCommand(): Command {
     .addCommand(
       subcommand('show')
         .description('show the store, and count its objects')
-        .option('--json', 'as one JSON object, for programs')
+        .option('--json', 'print one JSON object')
         .action(show),
       { isDefault: true },
     )
     .addCommand(
       subcommand('set')
-        .description('give the cluster a store; the leader copies the objects of the present store there')
+        .description("set the cluster's store; the leader migrates existing objects to it")
         .argument('<url>', 'a folder that all nodes share, or s3://bucket/prefix')
-        .option('--abandon', 'give up the objects that are not at this place, and lose their tasks')
+        .option('--abandon', 'abandon objects that are not at the new location; their tasks are lost')
         .action(set),
     )
     .addCommand(
       subcommand('off')
-        .description('let the objects return to the servers and the nodes, and then use no store')
-        .option('--abandon', 'give up the objects at once, and lose their tasks')
+        .description('move the objects back to the servers and nodes, then disable the store')
+        .option('--abandon', 'abandon the objects immediately; their tasks are lost')
         .action(off),
     )
     .addCommand(
       subcommand('keep')
         .description(
-          'set how long unused objects stay, so that a recent snapshot of the servers restores whole',
+          'set how long unused objects are kept, so that recent server snapshots can be fully restored',
         )
-        .option('--for <duration>', 'how long (at first: 1d)', text => longDuration(text))
-        .option('--max-size <size>', 'beyond this size, the oldest go earlier (at first: 100GiB)', size)
+        .option('--for <duration>', 'the retention time (initially: 1d)', text => longDuration(text))
+        .option(
+          '--max-size <size>',
+          'delete the oldest objects early above this total size (initially: 100GiB)',
+          size,
+        )
         .action(keep),
     )
     .addCommand(
       subcommand('hold')
-        .description('keep the present objects, so that a snapshot of the servers can be restored later')
+        .description(
+          'protect the current objects from deletion, so that a server snapshot can be restored later',
+        )
         .addOption(
-          new Option('--for <duration>', 'how long (default: 7d)').argParser(text =>
+          new Option('--for <duration>', 'how long to hold the objects (default: 7d)').argParser(text =>
             positive(longDuration(text)),
           ),
         )

@@ -33,32 +33,32 @@ const COLUMNS: readonly Column<Grant>[] = [
 /** `conclave tokens`: the file that `--tokens` of the dashboard and of the registry reads. */
 export function tokensCommand(): Command {
   const onFile = (name: string): Command =>
-    new Command(name).requiredOption('-f, --file <file>', 'the file of tokens')
+    new Command(name).requiredOption('-f, --file <file>', 'the token file')
   return new Command('tokens')
-    .description("add, list and revoke the tokens for --tokens of 'dashboard' and 'services serve'")
+    .description("add, list and revoke access tokens for 'dashboard' and 'services serve'")
     .addCommand(
       onFile('add')
-        .argument('<name>', 'who gets the token; audit lines show this name')
+        .argument('<name>', 'a name for the token, which appears in the audit log')
         .description('print a new token, and store its hash')
         .addOption(
           new Option('--scope <scope>', 'what the token allows').choices(TOKEN_SCOPES).makeOptionMandatory(),
         )
         .addOption(
-          repeatable('--queue <name>', "a queue to which the scope 'add' may add").default([], 'none'),
+          repeatable('--queue <name>', "a queue that the 'add' scope may add tasks to").default([], 'none'),
         )
         .action(add),
     )
-    .addCommand(onFile('list').description('list the names and the scopes').action(list))
+    .addCommand(onFile('list').description("list the tokens' names and scopes").action(list))
     .addCommand(
       onFile('revoke')
-        .argument('<name>', 'the name of the token')
-        .description('remove a token, which also ends its open requests')
+        .argument('<name>', 'the token name')
+        .description('revoke a token and close its open requests')
         .action(revoke),
     )
     .addHelpText(
       'after',
       `
-Scopes: add (only adds tasks to its queues), figures (sees no inputs, results, logs or errors), read, operate.
+Scopes: add (only adds tasks to its queues), figures (reads metrics, but no inputs, results, logs or errors), read, operate.
 
 Example:
   $ conclave tokens add shop --scope add --queue mails --file tokens.json`,

@@ -59,15 +59,15 @@ function absencesOf({ status }: LiveNodes): readonly string[] {
 /** `conclave top`: the live metrics of all nodes. */
 export function topCommand(): Command {
   return addConnectionOptions(new Command('top'))
-    .description('show what the nodes and programs are doing: live on a terminal, or once')
+    .description('show node and program activity; updates live in a terminal')
     .addOption(clusterOption())
     .option('--json', 'the nodes, once, as JSON')
     .addHelpText(
       'after',
       `
-BUSY is how many tasks a node runs now, and how many it can run at a time. QUEUED tasks wait on the node. ENDED and
-FAILED count the attempts since the start of the node. 100 % CPU is one core. QUEUES shows the queues that
-have slots of their own. For programs as JSON, use 'conclave top programs --json'.
+BUSY shows a node's running tasks and its total slots. QUEUED tasks are waiting on the node. ENDED and
+FAILED count attempts since the node started. 100 % CPU is one core. QUEUES shows the queues that
+have dedicated slots. To list programs as JSON, use 'conclave top programs --json'.
 
 Example:
   $ conclave top --connect zk1:2181,zk2:2181 --cluster words`,

@@ -12,7 +12,7 @@ export function programsCommand(): Command {
   return addConnectionOptions(new Command('programs'))
     .description("show each program's copies, restarts, CPU and memory once")
     .addOption(clusterOption())
-    .option('--json', 'as one JSON array')
+    .option('--json', 'print one JSON array')
     .addHelpText('after', '\nExample:\n  $ conclave top programs --json')
     .action((_: unknown, command: Command) => showPrograms(command))
 }

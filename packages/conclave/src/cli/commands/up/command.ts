@@ -40,33 +40,35 @@ const NODE_FLAGS =
 /** `conclave up`: a cluster on this machine, in the foreground. */
 export function upCommand(): Command {
   const command = addConnectionOptions(new Command('up'))
-    .description('run nodes, or copies of any program, until Ctrl-C; those that die are replaced')
+    .description(
+      'run nodes, or replicas (copies) of any program, and restart them when they fail, until Ctrl-C',
+    )
     .argument('[program...]', 'a program and its arguments, after -- (default: nodes that run --tasks)')
     .addOption(nodesOption())
     .option('--name <program>', "the program's name for scale, restart, status and its log lines")
     .option(
       '--max-memory <size>',
-      'gracefully replace a copy that uses more memory, such as 512MB',
+      'gracefully replace a replica that exceeds this much memory, such as 512MB',
       megabytes,
     )
     .option('--watch', 'restart the nodes when their source files change')
     .addOption(
       new Option(
         '--start-timeout <duration>',
-        'replace a copy that is not up after this time (default: 30s, and more for slow programs)',
+        'replace a replica that is not ready within this time (default: 30s, extended for slow programs)',
       ).argParser(positiveDuration),
     )
     .addOption(
       new Option(
         '--freeze-timeout <duration>',
-        'replace a copy that is frozen for this time (default: 20s)',
+        'replace a replica that is frozen for this long (default: 20s)',
       ).argParser(positiveDuration),
     )
     .addOption(dashboardTrustOption())
-    .option('--no-overlap', 'at a restart, always stop a copy before its successor starts')
+    .option('--no-overlap', 'during a restart, always stop a replica before starting its replacement')
     .option(
       '-d, --data-dir <folder>',
-      "the folder of the embedded server; the same as --connect 'embedded:<folder>'",
+      "the embedded server's data folder; the same as --connect 'embedded:<folder>'",
     )
   return addNodeOptions(addListenOptions(command))
     .addHelpText(
@@ -74,9 +76,9 @@ export function upCommand(): Command {
       `
 Other users of this machine need a token for the dashboard and its HTTP API. ${TOKEN_VARIABLE} sets it.
 
-A program finds CONCLAVE_CONNECT, CONCLAVE_CLUSTER, CONCLAVE_COPY (its number) and PORT in its environment.
-For a program, --port is the range of PORT, and --drain-timeout the time until SIGKILL (default: 35s).
-A copy of it is up when --check passes, and is replaced after three failures.
+Each replica gets CONCLAVE_CONNECT, CONCLAVE_CLUSTER, CONCLAVE_COPY (its number) and PORT in its environment.
+For a program, --port is the range for PORT, and --drain-timeout is the time until SIGKILL (default: 35s).
+A replica is ready when --check passes, and is replaced after three failed checks.
 
 Examples:
   $ conclave up --name web -n 3 --listen 0.0.0.0:3000 --max-memory 512MB -- node web.js

@@ -15,23 +15,23 @@ export function addListenOptions(command: Command): Command {
   return command
     .option(
       '--listen <address>',
-      'forward HTTP from HOST:PORT to the healthy copies; a port alone is on 127.0.0.1',
+      'load-balance HTTP from HOST:PORT across the healthy replicas; HOST defaults to 127.0.0.1',
       parseAddress,
     )
-    .option('--trust-proxy', "with --listen: keep the X-Forwarded-* headers of the port's clients")
+    .option('--trust-proxy', 'with --listen: trust incoming X-Forwarded-* headers')
     .option(
       '--max-pending <requests>',
-      'with --listen: answer 503 while this many requests wait for each copy (default: 256)',
+      'with --listen: return 503 once every replica has this many pending requests (default: 256)',
       wholeNumber(1, 1_000_000),
     )
     .option(
       '--max-connections <count>',
-      'with --listen: close further connections (default: 10000)',
+      'with --listen: maximum number of open connections (default: 10000)',
       wholeNumber(1, 1_000_000),
     )
     .option(
       '--idle-timeout <duration>',
-      'with --listen: close a connection without traffic (default: 75s)',
+      'with --listen: close connections that are idle for this long (default: 75s)',
       positiveDuration,
     )
 }

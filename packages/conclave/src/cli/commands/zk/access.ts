@@ -9,7 +9,7 @@ import { wholeNumber } from '../../input/quantities.ts'
 export const accessOperations: readonly Operation[] = [
   operation<{ readonly s?: true }>({
     name: 'getAcl',
-    description: 'print the access list of a znode',
+    description: "print a znode's ACL",
     args: '<path>',
     options: [['-s', 'also print the stat']],
     async run({ zk, signal }, [path = ''], { s }) {
@@ -21,12 +21,12 @@ export const accessOperations: readonly Operation[] = [
   }),
   operation<{ readonly s?: true; readonly v?: number; readonly R?: true }>({
     name: 'setAcl',
-    description: "write the access list of a znode, for example 'world:anyone:r,auth::cdrwa'",
+    description: "set a znode's ACL, for example 'world:anyone:r,auth::cdrwa'",
     args: '<path> <acl>',
     options: [
       ['-s', 'also print the stat'],
-      ['-v <version>', 'only if the access list has this version', wholeNumber(0, 2 ** 31 - 1)],
-      ['-R', 'also of all descendants'],
+      ['-v <version>', 'only if the ACL has this version', wholeNumber(0, 2 ** 31 - 1)],
+      ['-R', 'also apply to all descendants'],
     ],
     writes: true,
     writesMany: true,

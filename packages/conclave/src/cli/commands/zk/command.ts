@@ -27,9 +27,9 @@ const ESTABLISH_TIMEOUT_MS = 5_000
 /** `conclave zk`: operations on znodes, one at a time or in a shell. */
 export function zkCommand(): Command {
   const zk = addConnectionOptions(new Command('zk'))
-    .description('read and write znodes: one operation, or a shell if you name none')
-    .option('--json', 'print results as JSON, for programs')
-    .option('-r, --read-only', 'refuse operations that change anything; servers without a quorum will do')
+    .description('read and write znodes; opens an interactive shell if you give no operation')
+    .option('--json', 'print results as JSON')
+    .option('-r, --read-only', 'reject writes, and allow connecting to servers without a quorum')
     .addOption(
       new Option('--server <servers>', 'what zkCli calls --connect').argParser(checkServers).hideHelp(),
     )

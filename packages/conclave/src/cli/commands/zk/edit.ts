@@ -10,8 +10,7 @@ import { asText } from './text.ts'
 /** The operation that opens an editor. */
 export const editOperation: Operation = operation({
   name: 'edit',
-  description:
-    'change the data of a znode in $VISUAL or $EDITOR, unless somebody else has changed it meanwhile',
+  description: "edit a znode's data in $VISUAL or $EDITOR; saves only if nobody else has changed it",
   args: '<path>',
   writes: true,
   async run({ zk, signal, lendTerminal }, [path = '']) {

@@ -27,7 +27,7 @@ export const memberOperations: readonly Operation[] = [
     options: [
       ['-s', 'also print the stat'],
       ['-w', 'report the next change'],
-      ['-c', 'only the version and the addresses for clients'],
+      ['-c', 'print only the version and the client addresses'],
     ],
     async run({ zk, signal, onEvent }, _args, { s, w, c }) {
       const { data, stat } = await zk.getConfig({ watch: w === true ? onEvent : undefined, signal })
@@ -45,8 +45,8 @@ export const memberOperations: readonly Operation[] = [
     description: 'change the members of the ensemble',
     options: [
       ['-s', 'also print the stat'],
-      ['-v <version>', 'only if the present configuration has this version, in hexadecimal', parseVersion],
-      ['--file <path>', 'all members, as a file in the format of the configuration', readMembers],
+      ['-v <version>', 'only if the current configuration has this version, in hexadecimal', parseVersion],
+      ['--file <path>', 'read the full member list from this configuration file', readMembers],
       ['--members <list>', "all members: 'server.1=host:2888:3888;2181,...'", checkMembers],
       ['--add <list>', 'members to add or to change', checkMembers],
       ['--remove <ids>', "members to remove: '4,5'", checkIds],

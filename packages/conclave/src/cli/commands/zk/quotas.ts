@@ -11,8 +11,8 @@ const ROOT = '/zookeeper/quota'
 const LIMITS = {
   n: { field: 'count', meaning: 'znodes; more are logged as a warning' },
   b: { field: 'bytes', meaning: 'bytes of data; more are logged as a warning' },
-  N: { field: 'countHardLimit', meaning: 'znodes; more are refused' },
-  B: { field: 'byteHardLimit', meaning: 'bytes of data; more are refused' },
+  N: { field: 'countHardLimit', meaning: 'znodes; more are rejected' },
+  B: { field: 'byteHardLimit', meaning: 'bytes of data; more are rejected' },
 } as const
 
 type Letter = keyof typeof LIMITS
@@ -27,7 +27,7 @@ const letters = Object.keys(LIMITS) as Letter[]
 export const quotaOperations: readonly Operation[] = [
   operation<Readonly<Partial<Record<Letter, number>>>>({
     name: 'setquota',
-    description: 'limit the number or the size of a znode and its descendants',
+    description: 'set a count or size quota on a znode and its descendants',
     args: '<path>',
     options: letters.map(
       letter =>
@@ -51,7 +51,7 @@ export const quotaOperations: readonly Operation[] = [
   }),
   operation({
     name: 'listquota',
-    description: 'print the quota of a path, and what is used of it',
+    description: "print a path's quota and usage",
     args: '<path>',
     async run({ zk }, [path = '']) {
       const limits = await readQuota(zk, checkPath(path))

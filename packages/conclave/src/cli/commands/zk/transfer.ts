@@ -37,14 +37,11 @@ const SIGNS = { added: '+', removed: '-', changed: '!' } as const
 export const transferOperations: readonly Operation[] = [
   operation<{ readonly output?: string; readonly counters?: boolean }>({
     name: 'export',
-    description: 'write a znode and its descendants as lines of JSON, without ephemeral znodes',
+    description: 'export a subtree as JSON lines, excluding ephemeral znodes',
     args: '[path]',
     options: [
       ['-o, --output <file>', 'write to a file', checkOutput],
-      [
-        '--no-counters',
-        'leave out the counters of sequential znodes, for an import by a release before 0.5.0',
-      ],
+      ['--no-counters', 'omit sequence counters, so that releases before 0.5.0 can import the file'],
     ],
     async run(session, [path = '/'], { output, counters }) {
       const { zk, signal } = session
@@ -68,13 +65,13 @@ export const transferOperations: readonly Operation[] = [
   }),
   operation<Pick<ImportOptions, 'existing' | 'maxCounterGap'>>({
     name: 'import',
-    description: "create the znodes of a file that 'export' has written; - is standard input",
+    description: "import znodes from an 'export' file; use - for standard input",
     args: '<file> [path]',
     options: [
       ['--existing <what>', "'fail' (default), 'keep' or 'replace' existing znodes", parseExisting],
       [
         '--max-counter-gap <number>',
-        'raise the counter of a parent of sequential znodes by at most this (default: 10000000)',
+        "the most that a parent's sequence counter may be advanced (default: 10000000)",
         wholeNumber(0),
       ],
     ],
@@ -102,7 +99,7 @@ export const transferOperations: readonly Operation[] = [
   }),
   operation({
     name: 'raise-tokens',
-    description: 'put the fencing tokens of locks and elections above all earlier ones, after a loss of data',
+    description: 'after data loss, raise the fencing tokens of locks and elections above all earlier tokens',
     args: '[above]',
     writes: true,
     subject: () => TOKEN_OFFSET_PATH,
@@ -116,7 +113,7 @@ export const transferOperations: readonly Operation[] = [
   }),
   operation({
     name: 'diff',
-    description: 'compare the znodes with those of other servers: + only there, - only here, ! other data',
+    description: 'compare znodes with another ensemble: + only there, - only here, ! different data',
     args: '<servers> [path]',
     async run({ zk, signal, connect }, [servers = '', path = '/']) {
       const other = await connect(servers)

@@ -9,7 +9,7 @@ type Mode = 'PERSISTENT' | 'PERSISTENT_RECURSIVE'
 export const watchOperations: readonly Operation[] = [
   operation<{ readonly m?: Mode }>({
     name: 'addWatch',
-    description: 'report every change of a znode and its descendants',
+    description: 'report every change to a znode and its descendants',
     args: '<path>',
     options: [
       [
@@ -30,13 +30,13 @@ export const watchOperations: readonly Operation[] = [
   }),
   operation<{ readonly c?: true; readonly d?: true; readonly a?: true; readonly l?: true }>({
     name: 'removewatches',
-    description: 'remove the watches of this session at a path',
+    description: "remove this session's watches on a path",
     args: '<path>',
     options: [
-      ['-c', 'only those on the children'],
-      ['-d', 'only those on the data'],
+      ['-c', 'only child watches'],
+      ['-d', 'only data watches'],
       ['-a', 'all (default)'],
-      ['-l', 'also without a connection: then the server forgets them by itself'],
+      ['-l', 'remove them locally even when disconnected; the server drops them automatically'],
     ],
     async run(session, [path = ''], { c, d, l }) {
       if (c === true && d === true) throw new UsageError('-c and -d exclude each other; -a removes both')

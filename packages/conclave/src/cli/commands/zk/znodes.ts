@@ -39,7 +39,7 @@ export const znodeOperations: readonly Operation[] = [
   }),
   operation({
     name: 'tree',
-    description: 'draw a znode and its descendants',
+    description: 'print a znode and its descendants as a tree',
     args: '[path]',
     async run(session, [path = '/']) {
       const paths = await pathsFrom(session, checkPath(path))
@@ -78,11 +78,11 @@ export const znodeOperations: readonly Operation[] = [
     args: '<path> [data] [acl]',
     options: [
       ['-s', 'add a sequence number to its name'],
-      ['-e', 'delete it at the end of this session'],
-      ['-c', 'delete it when it has lost its last child'],
+      ['-e', 'ephemeral: delete it when this session ends'],
+      ['-c', 'container: delete it once its last child is deleted'],
       [
         '-t <ttl>',
-        'delete it after this time without children and changes; a bare number means milliseconds',
+        'TTL: delete it after this long with no children or changes; a bare number means milliseconds',
         text => positive(longDuration(text, 'ms')),
       ],
     ],
@@ -104,7 +104,7 @@ export const znodeOperations: readonly Operation[] = [
   }),
   operation<{ readonly s?: true; readonly v?: number }>({
     name: 'set',
-    description: 'write the data of a znode',
+    description: "set a znode's data",
     args: '<path> <data>',
     options: [STAT, VERSION],
     writes: true,
@@ -133,9 +133,7 @@ export const znodeOperations: readonly Operation[] = [
     name: 'deleteall',
     description: 'delete a znode and all its descendants',
     args: '<path>',
-    options: [
-      ['-b <size>', 'changes nothing here: scripts for zkCli set the size of its batches', wholeNumber(1)],
-    ],
+    options: [['-b <size>', 'ignored; accepted for zkCli scripts that set a batch size', wholeNumber(1)]],
     writes: true,
     writesMany: true,
     async run({ zk, signal }, [path = '']) {
@@ -145,7 +143,7 @@ export const znodeOperations: readonly Operation[] = [
   }),
   operation({
     name: 'sync',
-    description: 'wait until the server has all changes that the ensemble has confirmed',
+    description: 'wait for the server to catch up with all committed changes',
     args: '[path]',
     async run({ zk, signal }, [path = '/']) {
       await zk.sync(checkPath(path), { signal })
