@@ -57,7 +57,7 @@ function lengthenSessions(folder: string): void {
 /** Waits until two servers follow the third, and returns its name. */
 function leaderOfServers(folder = 'ensemble'): Promise<Machine> {
   const roleOf = async (host: string): Promise<string> => {
-    const command = guide('Ask a server for its figures')
+    const command = guide('Read server metrics over TLS')
       .replace('zk1', host)
       .replaceAll('ensemble/', `${folder}/`)
     return /^zk_server_state\t(\w+)/m.exec((await machines.try('desk', command)).stdout)?.[1] ?? 'none'
@@ -197,8 +197,8 @@ describe(
     test('a plain ensemble gets a TLS port, and then becomes secure with its tasks and the authority of a company', async () => {
       await onDesk(MAKE_COMPANY_AUTHORITY)
       const plainInstallation = await onDesk('conclave ensemble init --hosts zk1,zk2,zk3 --out ensemble')
-      const secureInstallation = await onDesk(guide('Use your own authority'))
-      const settings = blockOf('security.md', 'With TLS', 'properties')
+      const secureInstallation = await onDesk(guide('Use your own certificate authority'))
+      const settings = blockOf('security.md', 'TLS encryption', 'properties')
       appendFileSync(machines.fileOn('desk', 'ensemble/zk1/zoo.cfg'), settings)
       appendFileSync(
         machines.fileOn('desk', 'ensemble/zk2/zoo.cfg'),
@@ -234,14 +234,14 @@ describe(
       await onDesk(secureInstallation)
       await leaderOfServers('secure')
       lengthenSessions('secure')
-      await onDesk(guide('Secure an ensemble that is running'))
+      await onDesk(guide('Secure an existing ensemble'))
       await copyClientFolder('secure', ['zk1'])
       await startWorker('zk1')
       const result = `conclave queues result ${id} --cluster shop --client-config`
       expect(await onDesk(`${result} secure/client/client.json`)).toContain('Welcome, Ada')
 
       // Another certificate of the company passes TLS, but not the access lists.
-      await onDesk(guide('Use your own authority').replace('--out secure', '--out other'))
+      await onDesk(guide('Use your own certificate authority').replace('--out secure', '--out other'))
       expect(await machines.try('desk', `${result} other/client/client.json`)).toMatchObject({
         code: 2,
         stderr: expect.stringContaining('belongs to other identities'),
