@@ -7,9 +7,9 @@ import { eventually, freePort, temporaryFolder } from '@conclave/testing'
 import { Lock, ZooKeeper } from 'conclave'
 import { expect, test } from 'vitest'
 import { readText, root } from '../architecture/repository.ts'
-import { absenceScene } from '../hub/support/absence.ts'
-import { conclave, start } from '../hub/support/command.ts'
-import { hubScene } from '../hub/support/scene.ts'
+import { absenceScene } from './support/absence.ts'
+import { conclave, start } from './support/command.ts'
+import { hubScene } from './support/scene.ts'
 
 /** Runs the section's command that contains this text, and resolves to its output. */
 type Run = (command: string, env: Record<string, string>, exitCode?: number) => Promise<string>
