@@ -22,8 +22,9 @@ test(
     onTestFailed(() => void process.stderr.write(site.logs))
     await site.hosts.offer(PROXY, 9000, s3.socket)
     const store = `'s3://conclave/shop?endpoint=http://queue:9000&allowHttp=true'`
-    const command = blockOf('three-hubs', '--peers').replace('s3://bucket/shop', store)
-    const newSecret = () => site.run('web', `${blockOf('three-hubs', 'openssl')}echo $CONCLAVE_HUB_SECRET`)
+    const command = blockOf('high-availability', '--peers').replace('s3://bucket/shop', store)
+    const newSecret = () =>
+      site.run('web', `${blockOf('high-availability', 'openssl')}echo $CONCLAVE_HUB_SECRET`)
     const [first, second] = [await newSecret(), await newSecret()]
     const running = new Map<string, TestProcess>()
     const pidsOn = (hub: string) => site.hosts.processesOn(HUBS.indexOf(hub))
@@ -51,7 +52,7 @@ test(
 
     await Promise.all(HUBS.map(hub => start(hub)))
     await printed(site.shell('queue', 'exec node /app/balancer.js'), 'ready')
-    const CONCLAVE_CONNECT = await site.run('hub2', blockOf('three-hubs', 'secrets add'))
+    const CONCLAVE_CONNECT = await site.run('hub2', blockOf('high-availability', 'secrets add'))
     const web = await site.startApplication('web', { CONCLAVE_CONNECT }, 'steady-application.js')
     // Each connection awaits each result in turn, so its progress shows that nothing is lost.
     const untilProgress = async () => {

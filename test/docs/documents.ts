@@ -22,7 +22,7 @@ export const WITH_PROGRAMS = [
   'docs/guides/removing-tasks.md',
   'docs/guides/history.md',
   'docs/guides/installing.md',
-  'docs/guides/page-of-jobs.md',
+  'docs/guides/task-status.md',
   'docs/guides/typed-queues.md',
   'docs/guides/workers.md',
   'docs/reference/rules/sessions-and-watches.md',

@@ -42,7 +42,7 @@ export const SUITES: Readonly<Record<string, (guide: Guide) => void>> = {
     })
   },
 
-  'docs/guides/steps.md': guide => {
+  'docs/guides/workflows.md': guide => {
     test('docs - a flow spawns its children, takes its approval, and sleeps', async () => {
       const task = await guide.cluster.queue('albums').add('publish', ['a.jpg', 'b.jpg'])
       await task.send('approved', 'Ada')
@@ -72,7 +72,7 @@ export const SUITES: Readonly<Record<string, (guide: Guide) => void>> = {
     })
   },
 
-  'docs/guides/traps.md': guide => {
+  'docs/guides/pitfalls.md': guide => {
     const add = (task: string, input: unknown = null) => guide.cluster.queue('traps').add(task, input)
 
     test('docs - a hopeless task ends in its first attempt', async () => {

@@ -33,12 +33,15 @@ const STORIES: Readonly<Record<string, (document: string) => Promise<void>>> = {
   'docs/guides/testing.md': followTesting,
 }
 
+/** An example whose comments alone have changed is still tested by today's guide. */
+const essenceOf = ({ code, prints }) => JSON.stringify([code.replace(/\s+\/\/ .*/g, ''), prints])
+
 function isDue(document: string): boolean {
   const path = pathOf(document)
   if (LEFT_OUT.includes(path)) return false
   const isForced = process.env['CONCLAVE_ALL_GUIDES'] !== undefined || path === SAMPLE
-  const covered = isForced || !existsSync(root + path) ? [] : examplesIn(path).map(({ code }) => code)
-  return examplesIn(document).some(({ code }) => !covered.includes(code))
+  const covered = isForced || !existsSync(root + path) ? [] : examplesIn(path).map(essenceOf)
+  return examplesIn(document).some(example => !covered.includes(essenceOf(example)))
 }
 
 const documents = execFileSync('git', ['grep', '-l', '^```ts$', PREVIOUS_RELEASE, '--', ...PLACES], {

@@ -1,4 +1,4 @@
-import { setImmediate as nextTurn } from 'node:timers/promises'
+import { onNextTurn } from '@conclave/core'
 import { VirtualClock } from '@conclave/testing'
 import { expect, test } from 'vitest'
 import {
@@ -11,6 +11,7 @@ import {
   RUSH_MS,
 } from '../src/port/intake.ts'
 
+const nextTurn = () => new Promise<void>(onNextTurn)
 const range = (length, from = 0) => Array.from({ length }, (_, i) => from + i)
 
 function scene() {
