@@ -17,7 +17,7 @@ export function addFilterOptions(command: Command): Command {
     ],
     ['--until <time>', 'only tasks that finished (if unfinished, were added) before this time', pastTime],
     ['--error <text>', "only tasks with this text in any attempt's error", text],
-    ['--error-pattern <pattern>', "only tasks in this group from 'conclave queues errors'", text],
+    ['--error-pattern <pattern>', "only tasks in this group listed by 'conclave queues errors'", text],
   ] as const
   for (const [flags, description, parse] of options)
     command.addOption(new Option(flags, description).argParser<string | number>(parse))

@@ -36,7 +36,10 @@ interface RestoreValues extends Omit<ClusterValues, 'cluster'> {
 export function restoreCommand(): Command {
   return addConnectionOptions(new Command('restore'))
     .description('restore a cluster from a backup, optionally to other servers or under another name')
-    .argument('<file>', "a file from 'conclave backup', or a hub's backup at s3://bucket/prefix/backups/NAME")
+    .argument(
+      '<file>',
+      "a file written by 'conclave backup', or a hub's backup at s3://bucket/prefix/backups/NAME",
+    )
     .addOption(clusterOption().default(undefined, 'its name in the backup'))
     .option('--force', "delete the cluster's existing queues, jobs and schedules")
     .option(
