@@ -102,6 +102,12 @@ export class HubDialer implements Network {
     return stream
   }
 
+  /** The next stream dials at once, even after a failure. */
+  skipPause(): void {
+    if (this.#quietUntilMs > realClock.nowMs()) this.#stopDialing()
+    this.#quietUntilMs = -Infinity
+  }
+
   readonly connect = (endpoint: Endpoint): Connection =>
     formatEndpoint(endpoint) === formatEndpoint(this.endpoint)
       ? this.open('zookeeper')

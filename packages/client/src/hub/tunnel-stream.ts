@@ -42,6 +42,11 @@ export class TunnelStream implements Connection {
     return this.#carrier?.localAddress
   }
 
+  /** Whether either side has closed the stream. */
+  get isClosed(): boolean {
+    return this.#closed !== undefined
+  }
+
   /** The tunnel copies what it sends. */
   get heldBytes(): number | undefined {
     return this.#unsent.length === 0 ? 0 : undefined

@@ -82,26 +82,36 @@ export class Seat {
   /** Ends the session too, unless it is that of another thread. */
   close(): Promise<void> {
     if (this.#closed !== undefined) return this.#closed.promise
-    const link = this.#link
+    const { dialer, platform, session } = this.#options
     this.#closed = deferred()
     this.#timer?.cancel()
-    if (link === undefined) this.#closed.resolve()
-    else if (!this.isTaken || this.#options.session !== undefined) link.destroy()
-    else {
-      link.send({ type: 'leave' } satisfies SeatRequest)
-      this.#timer = this.#options.platform.clock.setTimer(LEAVE_MS, () => link.destroy())
-    }
+    this.#timer = platform.clock.setTimer(LEAVE_MS, () => this.#link?.destroy())
+    if (session === undefined && this.isTaken) this.#link!.send({ type: 'leave' } satisfies SeatRequest)
+    else if (session === undefined && dialer.hasLease) this.#leaveOnNewStream()
+    else if (this.#link !== undefined) this.#link.destroy()
+    else this.#onClose(undefined)
     return this.#closed.promise
+  }
+
+  /** The hub may be back although the seat has not noticed. It would hold a worker's keys until the seat expires. */
+  #leaveOnNewStream(): void {
+    this.#link?.destroy()
+    this.#options.dialer.skipPause()
+    this.#connect()
   }
 
   #connect(): void {
     const { dialer, cluster, platform, session = this.seated?.session } = this.#options
-    this.#link = new Link(dialer.open('seat'), platform.clock, {
-      onConnect: () => this.#ask({ type: 'sit', cluster, session }),
+    const link: Link = new Link(dialer.open('seat'), platform.clock, {
+      onConnect: () => {
+        this.#ask({ type: 'sit', cluster, session })
+        if (this.#closed !== undefined) link.send({ type: 'leave' } satisfies SeatRequest)
+      },
       onMessage: header => this.#onAnswer(header as SeatAnswer),
-      onClose: error => this.#onClose(error),
+      onClose: error => this.#link === link && this.#onClose(error),
     })
-    this.#link.start()
+    this.#link = link
+    link.start()
   }
 
   #ask(request: SeatRequest): void {

@@ -174,17 +174,17 @@ export class HubService {
   }
 
   /** Whether this stream can wait for some seconds without costing a worker its tasks. @internal */
-  canDefer(service: string, { seat, extendsLease }: HubVisitor): boolean {
+  canDefer(service: string, { seat, leaseStream }: HubVisitor): boolean {
     const { leaseMs = 0, seatTimeoutMs } = this.#options
     // With `--worker-timeout`, a seat is as short as a lease.
-    if (service === 'seat') return extendsLease === true && leaseMs < seatTimeoutMs
+    if (service === 'seat') return leaseStream?.isClosed === false && leaseMs < seatTimeoutMs
     // A returning worker repeats its registration, although its znode still exists.
     return service === 'worker.register' && seat?.isResumed === true && seat.workers.size === 0
   }
 
   /** Serves any stream but `zookeeper`. */
   accept(service: string, stream: TunnelStream, visitor: HubVisitor): void {
-    if (service === 'lease') visitor.extendsLease = true
+    if (service === 'lease') visitor.leaseStream = stream
     if (service === 'seat') this.#seats.accept(stream, visitor)
     else if (service === 'link' || service === 'lease') this.#links.accept(stream, visitor)
     else

@@ -28,8 +28,8 @@ export interface HubVisitor {
   /** Returns why the hub takes no new work now. The present work goes on, and makes room. */
   readonly whyFull?: () => string | undefined
   hasSeatStream?: boolean
-  /** Whether a worker extends its lease in this tunnel, which needs no seat. */
-  extendsLease?: boolean
+  /** The stream on which a worker extends its lease, which needs no seat. */
+  leaseStream?: TunnelStream
   seat?: HeldSeat | undefined
 }
 

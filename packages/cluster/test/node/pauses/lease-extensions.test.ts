@@ -66,6 +66,15 @@ describe('lease extensions', () => {
     }),
   )
 
+  test('do not delay the goodbye of a worker that closes', () =>
+    extending(async ({ world, w, told, cluster }) => {
+      await w.cluster.close({ timeoutMs: 0 })
+      await world.sleep(1_000)
+      expect(told).toEqual(['hang aborts on w', 'hang begins on other'])
+      // The killed rival keeps its seat.
+      expect((await cluster.status()).workers).toHaveLength(2)
+    }))
+
   test('outlast a second crash', () =>
     extending(async ({ world, told }) => {
       await crashIntoCrowd(world)

@@ -436,3 +436,14 @@ describe('leases - people', () => {
     }),
   )
 })
+
+test('leases - a worker that closes before it has noticed the return of the hub frees its key', () =>
+  story(async ({ world, w, hang, secondsFor }) => {
+    const task = await hang(KEY)
+    await world.hub.stop()
+    await world.sleep(10_000)
+    await world.hub.start()
+    expect(w.connection.seat.isTaken).toBe(false)
+    await w.cluster.close({ timeoutMs: 0 })
+    expect(await secondsFor(task.result())).toBeLessThan(5)
+  }))
