@@ -109,7 +109,8 @@ function unverified(): ConnectionOptions {
 /** Parsing a certificate costs as much as the handshake, and a hub keeps its certificate across restarts. */
 let lastSeen: { readonly raw: Buffer; readonly pin: string } | undefined
 
-function pinOfCertificate(raw: Buffer): string {
-  if (lastSeen?.raw.equals(raw) !== true) lastSeen = { raw, pin: pinOf(new X509Certificate(raw).publicKey) }
+function pinOfCertificate(raw: Uint8Array): string {
+  if (lastSeen?.raw.equals(raw) !== true)
+    lastSeen = { raw: Buffer.from(raw), pin: pinOf(new X509Certificate(raw).publicKey) }
   return lastSeen.pin
 }
