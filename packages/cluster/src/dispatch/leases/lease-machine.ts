@@ -254,7 +254,7 @@ export class LeaseMachine implements Machine<LeaseEvent, LeaseEffect> {
   #hear(nodeId: string, nowMs: number, isUnanswered = false): Holder {
     const known = this.#holders.get(nodeId)
     const answeredAtMs = isUnanswered ? known?.answeredAtMs : undefined
-    const isSilent = nowMs - (answeredAtMs ?? nowMs) >= SILENT_MS
+    const isSilent = isUnanswered && (this.isSilent(nodeId) || nowMs - (answeredAtMs ?? nowMs) >= SILENT_MS)
     if (isSilent !== this.isSilent(nodeId)) this.#effects.push({ type: 'silence', nodeId })
     const holder = {
       incarnation: known?.incarnation,
