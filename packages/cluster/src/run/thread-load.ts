@@ -15,6 +15,8 @@ import {
 /** How often the machine looks at a thread that has attempts. With short timeouts, it looks more often. */
 const LOOK_MS = 100
 const MIN_LOOK_MS = 10
+/** The polling interval for an application's thread that only runs long tasks without a timeout. */
+const QUIET_LOOK_MS = 1_000
 /** Attempts that wait behind others for this long return to the queue, so that other slots can run them. */
 const LATE_MS = 200
 /** A thread without a running attempt is blocked if it begins nothing for this long. */
@@ -188,6 +190,7 @@ export class ThreadLoad {
     if (run === undefined) return
     run.timeoutAtMs = atMs
     run.isPaused = atMs === Infinity
+    if (this.isBorrowed) this.#checkAtMs = Math.min(this.#checkAtMs, this.#nextCheckAfter(atMs))
   }
 
   isOverdue({ timeoutAtMs, isPaused }: Run, nowMs: number): boolean {
@@ -222,7 +225,12 @@ export class ThreadLoad {
     this.#blockedSinceMs = isBlocked ? (this.#blockedSinceMs ?? this.#checkedAtMs) : undefined
     this.#pulse = pulse
     this.#checkedAtMs = nowMs
-    this.#checkAtMs = this.#nextCheckAfter(nowMs)
+    this.#checkAtMs = this.#nextCheckAfter(this.#isQuiet(nowMs) ? nowMs + QUIET_LOOK_MS : nowMs)
+  }
+
+  #isQuiet(nowMs: number): boolean {
+    if (!this.isBorrowed || this.hasUnbegun || nowMs - this.#givenAtMs < QUIET_LOOK_MS) return false
+    return [...this.runs.values()].every(run => run.timeoutAtMs === Infinity && !run.isPaused && !run.aborted)
   }
 
   /** Whether the attempts that have not begun should return to the queue. */
