@@ -45,16 +45,16 @@ export const TASK_LOADS: readonly Load[] = [
 ]
 
 export const CONNECTIONS: Load = {
-    name: 'connections',
-    usual: 500,
-    async build({ hub, children }, count) {
-      const program = fileURLToPath(new URL('../../hub/idlers.mjs', import.meta.url))
-      for (let left = count; left > 0; left -= IDLERS_PER_PROCESS) {
-        const share = String(Math.min(left, IDLERS_PER_PROCESS))
-        children.push(new TestProcess(process.execPath, [program, hub.connectString, share]))
-        await children.at(-1)!.line(line => line === 'ready' || undefined)
-      }
-    },
+  name: 'connections',
+  usual: 500,
+  async build({ hub, children }, count) {
+    const program = fileURLToPath(new URL('../../hub/idlers.mjs', import.meta.url))
+    for (let left = count; left > 0; left -= IDLERS_PER_PROCESS) {
+      const share = String(Math.min(left, IDLERS_PER_PROCESS))
+      children.push(new TestProcess(process.execPath, [program, hub.connectString, share]))
+      await children.at(-1)!.line(line => line === 'ready' || undefined)
+    }
+  },
 }
 
 async function addAll(

@@ -57,7 +57,8 @@ class HubMembership<Tasks> implements Membership<Tasks> {
     this.#lease = new WorkerLease({
       clock: platform.clock,
       connect: () => this.#hub!.dialer.open('link'),
-      connectForExtension: () => (this.isConnected ? undefined : this.#hub!.dialer.open('lease')),
+      hasSeat: () => this.isConnected,
+      connectForExtension: () => this.#hub!.dialer.open('lease'),
       identity: () => ({ workerId: nodeId, incarnation: this.#worker!.incarnation }),
       publish: () => this.publish(),
     })

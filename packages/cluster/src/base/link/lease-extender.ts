@@ -10,8 +10,9 @@ const INTERVAL_MS = { unanswered: 1_000, answered: 4_000 }
 
 export interface ExtenderPorts {
   readonly clock: Clock
-  /** Returns `undefined` while the hub is connected, because the worker then links at once. */
-  readonly connectForExtension: () => Connection | undefined
+  /** A worker with a seat must link, so it extends nothing. */
+  readonly hasSeat: () => boolean
+  readonly connectForExtension: () => Connection
   readonly identity: () => Pick<ExtensionRequest, 'workerId' | 'incarnation'>
 }
 
@@ -40,9 +41,8 @@ export class LeaseExtender {
   }
 
   #connect(): void {
-    const connection = this.#ports.connectForExtension()
-    if (connection === undefined) return this.#connectSoon()
-    this.#link = new Link(connection, this.#ports.clock, {
+    if (this.#ports.hasSeat()) return this.#connectSoon()
+    this.#link = new Link(this.#ports.connectForExtension(), this.#ports.clock, {
       onConnect: () => this.#ask(),
       onMessage: header => {
         const answer = header as LeaseAnswer
@@ -56,8 +56,9 @@ export class LeaseExtender {
   }
 
   #ask(): void {
-    const { clock, identity } = this.#ports
+    const { clock, identity, hasSeat } = this.#ports
     this.#plan(INTERVAL_MS.unanswered, () => this.#ask())
+    if (hasSeat()) return
     this.#link!.send({ type: 'extend', ...identity(), sentAt: momentOf(clock) } satisfies ExtensionRequest)
   }
 

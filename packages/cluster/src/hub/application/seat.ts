@@ -95,6 +95,8 @@ export class Seat {
 
   /** The hub may be back although the seat has not noticed. It would hold a worker's keys until the seat expires. */
   #leaveOnNewStream(): void {
+    // If the hub is already serving this stream, it refuses the new stream.
+    this.#link?.send({ type: 'leave' } satisfies SeatRequest)
     this.#link?.destroy()
     this.#options.dialer.skipPause()
     this.#connect()

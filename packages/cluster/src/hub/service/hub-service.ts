@@ -176,8 +176,9 @@ export class HubService {
   /** Whether this stream can wait for some seconds without costing a worker its tasks. @internal */
   canDefer(service: string, { seat, leaseStream }: HubVisitor): boolean {
     const { leaseMs = 0, seatTimeoutMs } = this.#options
-    // With `--worker-timeout`, a seat is as short as a lease.
-    if (service === 'seat') return leaseStream?.isClosed === false && leaseMs < seatTimeoutMs
+    // Another leader may be too old for extensions. With `--worker-timeout`, a seat is as short as a lease.
+    if (service === 'seat')
+      return leaseStream?.isClosed === false && this.hasOffice && leaseMs < seatTimeoutMs
     // A returning worker repeats its registration, although its znode still exists.
     return service === 'worker.register' && seat?.isResumed === true && seat.workers.size === 0
   }

@@ -447,3 +447,14 @@ test('leases - a worker that closes before it has noticed the return of the hub 
     await w.cluster.close({ timeoutMs: 0 })
     expect(await secondsFor(task.result())).toBeLessThan(5)
   }))
+
+test('leases - a worker that closes while the hub resumes its seat frees its key', () =>
+  story(async ({ world, w, hang, secondsFor }) => {
+    const task = await hang(KEY)
+    world.answerMs = 200
+    w.breakTunnel()
+    await world.sleep(100)
+    expect(w.connection.seat.isTaken).toBe(false)
+    await w.cluster.close({ timeoutMs: 0 })
+    expect(await secondsFor(task.result())).toBeLessThan(5)
+  }))

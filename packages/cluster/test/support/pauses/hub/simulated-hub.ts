@@ -215,7 +215,10 @@ export class SimulatedHub {
         if (name === 'zookeeper') return join(stream, network.connect(server))
         if (name === 'link') this.#links.add(stream)
         const accept = () => parts.service!.accept(name, stream, visitor)
-        if (this.deferMs > 0 && parts.service!.canDefer(name, visitor)) clock.setTimer(this.deferMs, accept)
+        // A hub that does not lead defers no seat, but its server may be as slow.
+        const isSlow = hasPeers && name === 'seat' && visitor.leaseStream?.isClosed === false
+        if (this.deferMs > 0 && (isSlow || parts.service!.canDefer(name, visitor)))
+          clock.setTimer(this.deferMs, accept)
         else accept()
       },
     }))
