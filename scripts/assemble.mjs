@@ -12,6 +12,7 @@ import { cpSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { codeOf, dataFiles, manifests, tracingHints } from './assemble/code.mjs'
+import { withSharedHelpers } from './assemble/helpers.mjs'
 import { compactPrograms, withTabs } from './assemble/indentation.mjs'
 import { workspaceFile } from './assemble/specifiers.mjs'
 import { addThreadCopies } from './assemble/threads.mjs'
@@ -33,7 +34,9 @@ else module.exports = node.process.getBuiltinModule('node:module').createRequire
 export async function assemble(folder) {
   const entries = entryPoints()
   const modules = codeOf(entries.map(({ code }) => code))
-  await Promise.all([...modules].map(async ([path, code]) => modules.set(path, await withTabs(code))))
+  await Promise.all(
+    [...modules].map(async ([path, code]) => modules.set(path, await withTabs(withSharedHelpers(code)))),
+  )
   await addVendor(modules)
   await addThreadCopies(modules)
   await compactPrograms(modules)
