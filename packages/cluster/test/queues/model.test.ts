@@ -30,9 +30,13 @@ test('model of the guides - a change in the inbox replaces a task while the lead
   )
 })
 
+test('model of the guides - a task whose worker is killed does not count as unstarted at its deadline', () =>
+  checkModel(['endings', 'one leader', 500], 474_466, 2))
+
 test.for([
   ["a flow with an order key uses the turn of its child's order key", 'one leader', 960_648, 2],
   ['a key joins the round when its task is back from the store', 'shelves', 38_657, 24],
+  ['a child keeps the id of a parent that is replaced', 'one leader', 337_409, 3],
 ] as const)('model of the guides - %s', ([, mode, seed, numRuns]) =>
   play(fc.sample(HISTORIES['endings']!, { seed, numRuns, unbiased: true }).at(-1)!, mode, 1),
 )

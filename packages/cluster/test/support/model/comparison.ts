@@ -21,6 +21,8 @@ const RESULT_ERRORS: Readonly<Record<string, string>> = {
 /** An id that a user has got. A duplicate from the inbox has an id of its own. */
 export interface Handle {
   readonly id: string
+  /** It stays when the parent is replaced, and so loses its own handle. */
+  readonly parentId?: string | undefined
   readonly task: Task
   /** What the latest call of `result()` has given so far. */
   result?: { outcome?: unknown }
@@ -183,7 +185,7 @@ export class Comparison {
     for (const { name, childId } of info?.steps ?? []) {
       const child = handle.task.journal.find(entry => entry.name === name)?.child
       if (childId !== undefined && child !== undefined && this.idOf(child) === undefined)
-        this.handles.push({ id: childId, task: child })
+        this.handles.push({ id: childId, task: child, parentId: this.idOf(handle.task) })
     }
     return info
   }
@@ -267,7 +269,7 @@ export class Comparison {
       { id, ownId: info.ownId, queue, name: info.task, attempts, parentId, result },
       {
         ...{ id: this.idOf(task), queue: task.queue.name, name: task.name, attempts: task.attempts },
-        ...{ ownId: task.options.id, parentId: task.parent && this.idOf(task.parent), result: valueOf(end) },
+        ...{ ownId: task.options.id, parentId: handle.parentId, result: valueOf(end) },
       },
     )
     if (state === 'dead' || state === 'failed') agree(`the error of ${what}`, error?.name, end!.error)

@@ -198,7 +198,9 @@ export class Model {
     for (const task of this.tasks.filter(each => each.state === 'waiting' && this.#isLate(each))) {
       task.holdsDedupKey = false
       task.queue.totals.expired = (task.queue.totals.expired ?? 0) + 1
-      this.#end(task, 'failed', { error: 'TaskExpiredError' })
+      // A lost attempt may have succeeded.
+      const wasLost = task.history.findLast(entry => entry !== 'change') === 'WorkerLostError'
+      this.#end(task, 'failed', { error: wasLost ? 'WorkerLostError' : 'TaskExpiredError' })
     }
     for (const { tasks, settings } of this.queues.values()) {
       const dead = tasks
