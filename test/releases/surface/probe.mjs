@@ -62,6 +62,8 @@ function describe(command) {
       mandatory,
       argChoices,
     })),
+    // Commander has no public way to tell whether a group of commands also runs alone.
+    hasAction: Boolean(command['_actionHandler']),
     commands: command.commands.map(describe),
   }
 }

@@ -20,6 +20,7 @@ interface CommandFacts {
     mandatory: boolean
     argChoices?: readonly string[]
   }[]
+  readonly hasAction: boolean
   readonly commands: readonly CommandFacts[]
 }
 
@@ -102,11 +103,12 @@ function commandLines(command: CommandFacts, above: readonly string[]): readonly
     if (variadic) return `${required ? `${type}, ` : ''}...${type}[]`
     return required ? type : `${type}?`
   })
+  const isGroup = command.commands.length > 0 && parameters.length === 0
   const own: Member[] = [
     ...command.aliases.map((alias): Member => [`alias ${alias}`, 'true', false]),
-    ...(command.commands.length > 0 && parameters.length === 0
+    ...(isGroup && !command.hasAction
       ? []
-      : [['arguments', `[${parameters.join(', ')}]`, true] as const]),
+      : [['arguments', `[${parameters.join(', ')}]`, !isGroup] as const]),
     ...flags,
   ]
   const inherited = above.length === 0 ? '' : `Omit<${identifier(above.join(' '))}, 'arguments'> & `
