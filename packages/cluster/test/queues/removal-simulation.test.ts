@@ -6,6 +6,7 @@ import { expect, test } from 'vitest'
 import { seeds } from '../../../../test/support/seeds.ts'
 import { REWRITE_MS } from '../../src/queues/shelf/shelf-limits.ts'
 import { ignoring } from '../../src/base/znodes/ignoring.ts'
+import { FIRST_SWEEP_MS } from '../../src/storage/store/term-store.ts'
 import { ALL_STATES, startRemovalScene } from '../support/queues/removal-scene.ts'
 import { HOUR_MS, range } from '../support/queues/shelved-scene.ts'
 
@@ -18,7 +19,7 @@ const round = fc.record({
   deathAt: fc.nat(14),
 })
 
-test.for(seeds(4))(
+test.for(seeds(4, [922_180]))(
   'removals beside a slow store and dying leaders - erase their tasks and no others, seed %d',
   async seed => {
     await using scene = await startRemovalScene('the store', { commits: 10 })
@@ -28,6 +29,8 @@ test.for(seeds(4))(
     const kept = new Set(range(tasks.length))
     const inputOf = (at: number): string => `${STATES[Math.floor(at / 30)]} #${at % 30}#`
     world.store.delayMs = () => (world.store.requests.length * 37) % 150
+    // An immediate sweep would overtake a dead leader's last writes to this slow store.
+    world.sweepAfterMs = FIRST_SWEEP_MS
 
     for (const { targets, hours, pauseMs, deathAt } of fc.sample(round, {
       seed,

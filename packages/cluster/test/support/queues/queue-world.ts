@@ -44,6 +44,8 @@ export class QueueWorld implements AsyncDisposable {
   readonly dead = new WeakSet<SimulatedProcess>()
   /** Called before each transaction of a leader, and again before its reply. `cut` loses the message. */
   onWrite: (leader: SimulatedNode) => 'pass' | 'cut' = () => 'pass'
+  /** A leader sweeps the store at once, because many simulated terms are short. */
+  sweepAfterMs = 0
   /** The same for the other nodes, whose tasks submit jobs. */
   onWorkerWrite: (worker: SimulatedNode) => 'pass' | 'cut' = () => 'pass'
   onProducerWrite: () => 'pass' | 'cut' = () => 'pass'

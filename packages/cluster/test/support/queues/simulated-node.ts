@@ -213,8 +213,7 @@ export class SimulatedNode {
       self: this.endpoint,
       advertised: this.endpoint,
       foldLimits,
-      // Many simulated terms are short.
-      sweepAfterMs: 0,
+      sweepAfterMs: this.#world.sweepAfterMs,
       store: foldLimits?.shelves && this.#world.store.connect({ zk: this.zk!, layout, platform }),
       workWhileLeading: this.#role.handles !== undefined,
       deathWatch: new DeathWatch({
