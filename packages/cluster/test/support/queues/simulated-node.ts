@@ -36,6 +36,7 @@ export interface NodeWorld {
   readonly history: History
   readonly foldLimits: FoldLimits | undefined
   readonly store: MemoryStore
+  readonly sweepAfterMs: number
   readonly nodes: ReadonlySet<SimulatedNode>
   readonly leaders: Set<Leader>
   readonly loggedErrors: Set<string>
