@@ -112,6 +112,28 @@ test('bulk action - counts a child that its parent has taken along', async () =>
   expect(await does(queue.cancelAll({}))).toBe(2)
 })
 
+test.for([
+  ['cancelAll', HOUR_MS, 2_202],
+  ['cancelAll', 0, 0],
+  ['removeAll', HOUR_MS, 0],
+  ['removeAll', 0, 0],
+] as const)(
+  '%s - reaches a child that an earlier request has cancelled, with a retention of %d ms',
+  async ([method, retentionMs, outcomes]) => {
+    await using scene = await startScene(
+      (_, { spawn }) => spawn('c', 'work', 'child', { delayMs: HOUR_MS }),
+      { foldLimits: { commits: 1, bytes: 1e6, ageMs: 2_000 } },
+    )
+    const { queue, does, world } = scene
+    await does(queue.configure({ retentionMs }))
+    await does(queue.addMany(range(2_200).map(input => ({ task: 'work', input, delayMs: HOUR_MS }))))
+    await does(queue.add('work', 'parent'))
+    await world.advance(1_000)
+    expect(await does(queue[method]({ state: ['parked', 'delayed'] }))).toBe(2_202)
+    expect(await does(queue.count({ state: 'cancelled' }))).toBe(outcomes)
+  },
+)
+
 test('empty - ends all tasks and waits, and keeps the settings', async () => {
   await using scene = await startScene((input, { signal }) =>
     input === 'bad' ? die() : sleep(scene.world.simulated.clock, HOUR_MS, signal),

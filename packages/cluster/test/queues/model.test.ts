@@ -40,3 +40,6 @@ test.for([
 ] as const)('model of the guides - %s', ([, mode, seed, numRuns]) =>
   play(fc.sample(HISTORIES['endings']!, { seed, numRuns, unbiased: true }).at(-1)!, mode, 1),
 )
+
+test('model of the guides - a bulk action counts a child whose outcome a fold has packed meanwhile', () =>
+  checkModel(['removals', 'shelves', 1], 5_177, 2))

@@ -24,7 +24,7 @@ import { applyChanges, isDelayed } from './changing.ts'
 import { expireTask, removeTask, revive } from '../rules/tasks/dead-letters.ts'
 import { replaceInsteadOfRetry } from '../rules/tasks/debouncing.ts'
 import { endOwnHold } from '../rules/tasks/postponing.ts'
-import { cancelTask } from '../rules/tasks/endings.ts'
+import { cancelTask, withDependants } from '../rules/tasks/endings.ts'
 import type { QueueState } from '../state/queue-state.ts'
 import { shelvesOf } from '../shelf/shelf-counts.ts'
 import { shortenBackoffs } from '../rules/flows/step-runs.ts'
@@ -38,6 +38,8 @@ const SLICE_TASKS = 5_000
 const SLICE_BYTES = 4 * BATCH_BYTES
 /** A request stops dropping whole shelves when they have this many tasks. */
 const MAX_DROPPED = 100_000
+/** Bounds the size of an answer. Further children count only while the ledger has their outcomes. */
+const MAX_REPORTED_CHILDREN = 100_000
 /** How many shelves an action brings back at once. */
 const MAX_AHEAD = 3
 
@@ -83,6 +85,9 @@ export function applyToTargets(state: QueueState, shelving: Shelving, request: A
   // A cancellation changes the states of other tasks, so the filter sees all targets first.
   const isMatch = targets.map(([id]) => ledger.find(id) !== NONE && matches(ledger.find(id)))
   const maxBytes = log.unwrittenBytes + tasks.unpagedBytes + SLICE_BYTES
+  const cancelledBefore = new Set(request.cancelledChildren)
+  const children: TaskId[][] = []
+  const cancels = action === 'cancel' || action === 'remove'
   let [handled, count] = [0, 0]
   for (; handled < targets.length && log.unwrittenBytes + tasks.unpagedBytes < maxBytes; handled++) {
     // The next fold writes each revived task again.
@@ -97,11 +102,12 @@ export function applyToTargets(state: QueueState, shelving: Shelving, request: A
     // The worker has not said whether the task still waits, and the filter depends on that.
     if (filter.state !== undefined && row !== NONE && state.ready.phaseOf(row) === Phase.held) break
     // A dead letter with another ticket has been retried meanwhile, and has died again.
-    const isSame = action === 'cancel' || action === 'remove' || tasks.tickets[row] === target[1]
+    const isSame = cancels || tasks.tickets[row] === target[1]
     if (row !== NONE && isMatch[handled]! && isSame && fits(state, action, row)) {
+      if (cancels) children.push(cancelledWith(state, row))
       act(state, row, request, spread && Math.round(spread.firstMs + handled * spread.stepMs))
       count++
-    } else if (isDone(state, action, target)) {
+    } else if (cancelledBefore.has(target[0]) || isDone(state, action, target)) {
       // The removal of its parent has only cancelled it.
       if (action === 'remove') eraseTask(state, target[0], by)
       count++
@@ -110,7 +116,17 @@ export function applyToTargets(state: QueueState, shelving: Shelving, request: A
   // The caller repeats a request that has handled nothing.
   if (total !== undefined && handled > 0)
     audit(state, { by, action: request.auditAs ?? `queue.${action}All`, subject: queue, count: total })
-  return { handled, count }
+  const reported = children.flat().slice(0, MAX_REPORTED_CHILDREN)
+  return { handled, count, ...(reported.length > 0 && { cancelledChildren: reported }) }
+}
+
+/** Returns the other tasks of its queue that the cancellation of `root` ends. */
+function cancelledWith(state: QueueState, root: Row): TaskId[] {
+  const { details, kinds, ids } = state.tasks
+  if (details[root]?.state === 'dead') return []
+  return withDependants(state, root)
+    .filter(row => row !== root && details[row]?.state !== 'dead' && kinds[row]!.queue === kinds[root]!.queue)
+    .map(row => ids[row]!)
 }
 
 /** Skips each shelf that has returned, because a selection finds its tasks. */

@@ -1,5 +1,6 @@
 // The requests of a bulk action, in their order. The leader's side is `admin/bulk-actions.ts`.
 
+import type { TaskId } from '../../base/tasks/task-id.ts'
 import type {
   Applied,
   Audited,
@@ -68,10 +69,11 @@ async function* taskSteps(ask: Ask, plan: BulkPlan): Steps {
   }))
   const all = (yield* select(ask, selection)).filter(([, ticket]) => ticket < before)
   const stepMs = spreadMs / all.length
-  yield* send(ask, all, (targets, at) => ({
+  yield* send(ask, all, (targets, at, cancelled) => ({
     type: 'apply',
     ...selection,
     targets,
+    cancelledChildren: targets.map(([id]) => id).filter(id => cancelled.has(id)),
     spread: spreadMs === 0 ? undefined : { firstMs: at * stepMs, stepMs },
     total: at === 0 && total === undefined ? all.length : undefined,
     ...who,
@@ -102,10 +104,13 @@ async function* select(ask: Ask, selection: Selection): Steps<Target[]> {
 async function* send<Item>(
   ask: Ask,
   targets: readonly Item[],
-  requestOf: (slice: Item[], at: number) => ControlRequest,
+  requestOf: (slice: Item[], at: number, cancelled: ReadonlySet<TaskId>) => ControlRequest,
 ): Steps {
+  const cancelled = new Set<TaskId>()
   for (let at = 0; at < targets.length;) {
-    const { handled, count } = await ask<Applied>(requestOf(targets.slice(at, at + TARGETS_PER_REQUEST), at))
+    const request = requestOf(targets.slice(at, at + TARGETS_PER_REQUEST), at, cancelled)
+    const { handled, count, cancelledChildren = [] } = await ask<Applied>(request)
+    for (const id of cancelledChildren) cancelled.add(id)
     at += handled
     yield handled === 0 ? 'busy' : count
   }

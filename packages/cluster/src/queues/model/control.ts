@@ -68,6 +68,8 @@ export interface Audited {
 export interface ApplyRequest extends Selection, Audited {
   readonly type: 'apply'
   readonly targets: readonly Target[]
+  /** The targets that earlier answers have reported. Their outcomes may have left the ledger since. */
+  readonly cancelledChildren?: readonly TaskId[] | undefined
   /** The delay of the first target, and what each further target adds to it. */
   readonly spread?: { readonly firstMs: number; readonly stepMs: number } | undefined
 }
@@ -82,6 +84,8 @@ export interface DiscardShelvesRequest extends Pick<Selection, 'queue'>, Audited
 export interface Applied {
   readonly handled: number
   readonly count: number
+  /** The tasks of the same queue that were cancelled along with a target. Absent before 0.7.0. */
+  readonly cancelledChildren?: readonly TaskId[] | undefined
 }
 
 /** The answer to `removeQueue`. A number is the `from` of the next request. */

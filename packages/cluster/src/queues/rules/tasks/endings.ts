@@ -104,14 +104,19 @@ export function failTask(state: AdmissionState, row: Row, report: Failure): void
   log.open.needsZxid = true
 }
 
+/** Returns a task and all that its cancellation reaches, parents first. */
+export function withDependants({ ledger }: EndingState, root: Row): Row[] {
+  const rows = [root]
+  for (const row of rows) for (const each of ledger.family.dependantsOf(row)) rows.push(each)
+  return rows
+}
+
 /**
  * Cancels a live task and its live descendants. The children go first, so a leader that dies in between
  * leaves no orphans. With `by`, each history records who has cancelled the task.
  */
 export function cancelTask(state: EndingState, root: Row, by?: string): void {
-  const rows = [root]
-  for (const row of rows) for (const each of state.ledger.family.dependantsOf(row)) rows.push(each)
-  for (const row of rows.reverse()) {
+  for (const row of withDependants(state, root).reverse()) {
     if (state.tasks.details[row]?.state === 'dead') continue
     state.log.beginGroup()
     if (by !== undefined) {
