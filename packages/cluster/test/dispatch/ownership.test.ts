@@ -50,6 +50,16 @@ describe('an absent worker', () => {
     expect(rig.started.map(({ number }) => number)).toEqual([0, 1, 0])
   })
 
+  test('leaves a new process with its id alone, although its task had waited for a slot', () => {
+    const { rig } = absentWith({ expiresInMs: 9_000 }, true)
+    rig.kill('w')
+    rig.link('w')
+    const held = rig.driver.machine.holdings.ofNode('w')
+    expect(held).toHaveLength(1)
+    rig.end('succeeded')
+    expect(rig.driver.machine.holdings.ofNode('w')).toEqual(held)
+  })
+
   test('may still run an at-most-once task that an earlier leader has aborted, after its lease', () => {
     const { rig } = absentWith({ attempts: 1 })
     rig.takeOver()

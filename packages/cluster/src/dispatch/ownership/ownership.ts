@@ -145,6 +145,9 @@ export class Ownership {
       .filter(each => each.workerId === workerId || each.nodeId === workerId)
     this.onKnown(workerId)
     this.#table.stopAwaiting(workerId)
+    // A new process may reuse the id before the next check.
+    const node = this.#table.nodes.get(workerId)
+    if (node !== undefined) for (const nodes of this.#awaitingSlots.values()) nodes.delete(node)
     this.#table.nodes.delete(workerId)
     this.lose(gone)
     for (const worker of gone) this.#table.remove(worker)
