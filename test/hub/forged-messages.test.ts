@@ -124,7 +124,13 @@ test('hub - no malformed change of the scope work ends the term of the leader, o
   const selection = { queue: 'mails', filter: {}, action: 'runNow' }
   const requests = [
     { type: 'change', verb: 'change', id, token: 't', changes: { priority: 1 } },
-    { type: 'apply', ...selection, targets: [[id, 1]], spread: { firstMs: 0, stepMs: 0 } },
+    {
+      type: 'apply',
+      ...selection,
+      targets: [[id, 1]],
+      cancelledChildren: [id],
+      spread: { firstMs: 0, stepMs: 0 },
+    },
     { type: 'selectShelves', ...selection },
     { type: 'discardShelves', queue: 'mails', targets: [] },
     { type: 'removeOutcomes', queue: 'mails', filter: { state: 'failed' }, from: {} },

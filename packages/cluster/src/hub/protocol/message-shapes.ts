@@ -132,7 +132,7 @@ const REQUESTS: Partial<Record<Request['type'], Shape>> = {
   ),
   apply: record(
     { ...SELECTION, targets: listOf(tuple(id, number, optional(either(among('child'), number)))) },
-    { ...AUDIT, spread: record({ firstMs: time, stepMs: time }) },
+    { ...AUDIT, cancelledChildren: listOf(id), spread: record({ firstMs: time, stepMs: time }) },
   ),
   selectShelves: record(SELECTION),
   discardShelves: record({ queue: text, targets: listOf(tuple(id, id, count)) }, AUDIT),
