@@ -26,6 +26,8 @@ export interface QueuedExtras {
   readonly isLast?: true | undefined
   /** The task has been a dead letter. Leaders before 0.7.0 do not send it. */
   readonly wasDead?: true | undefined
+  /** It died of an `UnrecoverableError`, so any attempt may be its last. Leaders before 0.7.0 do not send it. */
+  readonly wasUnrecoverable?: true | undefined
   /** The time from the assignment to the task's deadline. Leaders before 0.7.0 do not send it. */
   readonly expiresInMs?: number | undefined
 }

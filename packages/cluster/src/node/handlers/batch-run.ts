@@ -2,7 +2,6 @@ import type { Deferred } from '@conclave/core'
 import type { Ending } from '../../base/tasks/outcome.ts'
 import type { StepFunctions } from '../../base/tasks/step-functions.ts'
 import { interruptionOf } from '../../base/tasks/task-abort.ts'
-import { describeThrown, isUnrecoverable } from '../../base/tasks/task-error.ts'
 import type { TaskContext } from '../../base/tasks/task.ts'
 import { UnrecoverableError } from '../../base/tasks/unrecoverable-error.ts'
 import type { RunningAttempt } from '../../run/thread/attempt.ts'
@@ -24,8 +23,6 @@ export interface Member {
   /** Absent if a program calls the handler itself, as a unit test does. */
   readonly attempt: RunningAttempt | undefined
   readonly result: Deferred<unknown>
-  /** Runs the task again in a batch of its own. Absent if the task must not run twice. */
-  readonly runAlone: (() => Promise<unknown>) | undefined
   /** Depends on whether the batch has started. */
   onAbort: () => void
 }
@@ -51,22 +48,9 @@ export function runBatch(run: BatchFunction, members: readonly Member[], yieldTu
     signal.aborted && !member.context.signal.aborted
       ? giveBack(member, interruptionOf('cutOff'), error)
       : member.result.reject(error)
-  let hasReturned = false
   const call = async (): Promise<readonly unknown[]> => {
     const inputs = members.map(({ input }) => input)
-    const results = await run(inputs, { tasks: members.map(withoutSteps), signal })
-    if (results instanceof Error) throw results
-    hasReturned = true
-    return listOf(results, members.length)
-  }
-  const failAll = (error: unknown): void => {
-    // No retry follows an unrecoverable error, so only a split can show which inputs have caused it.
-    const splits =
-      members.length > 1 && !hasReturned && !signal.aborted && isUnrecoverable(describeThrown(error))
-    for (const member of members)
-      if (splits && member.runAlone !== undefined)
-        member.runAlone().then(member.result.resolve, member.result.reject)
-      else fail(member, error)
+    return listOf(await run(inputs, { tasks: members.map(withoutSteps), signal }), members.length)
   }
   const settle = (member: Member, result: unknown): Promise<void> =>
     Promise.resolve(result).then(
@@ -76,7 +60,10 @@ export function runBatch(run: BatchFunction, members: readonly Member[], yieldTu
   const batch = members.flatMap(({ attempt }) => attempt ?? [])
   const traced = batch.flatMap(({ diagnostics }) => diagnostics ?? [])
   void runIsolated({ batch, yieldTurn }, () => traced[0]?.aroundBatch?.(traced, call) ?? call())
-    .then(results => Promise.all(members.map((member, at) => settle(member, results[at]))), failAll)
+    .then(
+      results => Promise.all(members.map((member, at) => settle(member, results[at]))),
+      (error: unknown) => members.forEach(member => fail(member, error)),
+    )
     .then(yieldTurn)
 }
 
@@ -100,8 +87,9 @@ function withoutSteps({ context }: Member): Batch['tasks'][number] {
   return rest
 }
 
-/** Anything but a list counts as no result, so a batch can return the promise of a database call. */
+/** Anything but a list or an error counts as no result, so a batch can return the promise of a database call. */
 function listOf(results: unknown, count: number): readonly unknown[] {
+  if (results instanceof Error) throw results
   if (!Array.isArray(results)) return []
   if (results.length === count) return results
   // The tasks fail for good. The work is done, and another attempt would repeat it.

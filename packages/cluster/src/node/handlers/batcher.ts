@@ -78,29 +78,16 @@ export class Batcher {
 
   add(input: unknown, context: TaskContext): Promise<unknown> {
     const attempt = currentAttempt()
-    if (attempt === undefined)
-      return this.#enqueue({ input, context, attempt, runAlone: undefined }, undefined)
+    if (attempt === undefined) return this.#enqueue({ input, context, attempt }, undefined)
     // A batcher that belongs to no worker learns the clock of a test cluster from its tasks.
     if (this.#waiting === 0) this.#clock = attempt.services.clock
     // A handler that wraps the batched function may have had an effect already.
     if (attempt.handler === this.handler && attempt.replay === undefined && !attempt.isAborted)
       attempt.batchStage ??= 'unstarted'
-    const tries = currentStepTries()
-    const runAlone = (): Promise<unknown> => {
-      attempt.restartClock()
-      return this.#enqueue({ input, context, attempt, runAlone: undefined }, ALONE)
-    }
-    const mayRepeat = (tries ?? attempt).maxAttempts > 1
-    return this.#enqueue(
-      { input, context, attempt, runAlone: mayRepeat ? runAlone : undefined },
-      groupOf(attempt, tries),
-    )
+    return this.#enqueue({ input, context, attempt }, groupOf(attempt, currentStepTries()))
   }
 
-  #enqueue(
-    { input, context, attempt, runAlone }: Omit<Member, 'result' | 'onAbort'>,
-    key: unknown,
-  ): Promise<unknown> {
+  #enqueue({ input, context, attempt }: Omit<Member, 'result' | 'onAbort'>, key: unknown): Promise<unknown> {
     const { signal } = context
     if (signal.aborted) return Promise.reject(signal.reason as Error)
     const group = this.#groups.get(key) ?? { key, waiters: new Set(), dueAtMs: Infinity }
@@ -111,7 +98,7 @@ export class Batcher {
       waiter.result.reject(signal.reason)
     }
     const dueAtMs = key === ALONE ? -Infinity : this.#nowMs + waitMs
-    const waiter: Waiter = { input, context, attempt, runAlone, result: deferred(), onAbort, group, dueAtMs }
+    const waiter: Waiter = { input, context, attempt, result: deferred(), onAbort, group, dueAtMs }
     // A wrapping handler that reaches its batch after the deadline has started in time, and so continues.
     const canExpire = leftMs > 0 || attempt?.handler === this.handler
     if (canExpire && leftMs < MAX_TIMER_MS)
@@ -230,7 +217,7 @@ function groupOf(attempt: RunningAttempt, tries: StepTries | undefined): unknown
   const isRetry = (tries?.number ?? context.attempt) > 1 || attempt.extras?.wasDead === true
   const isLast = tries === undefined ? attempt.isLast : tries.number >= tries.maxAttempts
   // One bad input fails a whole batch, and its tasks retry together. Alone, only that input fails for good.
-  if (isRetry && isLast) return ALONE
+  if ((isRetry && isLast) || attempt.extras?.wasUnrecoverable === true) return ALONE
   // Any other task may abort its batch, and a task that cannot restart would fail with it.
   return attempt.mayRestart ? undefined : (spec.queue ?? `job ${spec.ownerId}`)
 }

@@ -1,7 +1,9 @@
 import { mapPacked } from '@conclave/core'
 import { encodeQueuedInput, plainExtrasOf } from '../../base/tasks/queued-input.ts'
 import { mayRunAgain } from '../../base/tasks/retry-rules.ts'
+import { isUnrecoverable } from '../../base/tasks/task-error.ts'
 import { formatTaskId, type Ticket } from '../../base/tasks/task-id.ts'
+import { lastErrorOf } from '../model/notes.ts'
 import { inlineBytesForChild } from '../rules/journals/journal-news.ts'
 import type { AdmissionState } from '../state/queue-state.ts'
 
@@ -32,6 +34,9 @@ export function inputsOf(state: AdmissionState, tickets: readonly Ticket[]): Wor
       tasks.details[row] ?? {}
     const inlineBytes = parentId === undefined ? undefined : inlineBytesForChild(state, row, parentId)
     const deadlineMs = tasks.deadlineOf(row)
+    const wasDead =
+      history?.notes.some(note => note.type === 'action' && note.action === 'retry') || undefined
+    const lastError = wasDead && lastErrorOf(history!.notes, 'attempt')
     const extras = {
       addedAtMs,
       maxAttempts,
@@ -48,7 +53,8 @@ export function inputsOf(state: AdmissionState, tickets: readonly Ticket[]): Wor
       keepsLog,
       mayBeLost: (tasks.details[row]?.maxLosses ?? 0) > 0 || undefined,
       isLast: !mayRunAgain(tasks.optionsOf(row), tasks.details[row]) || undefined,
-      wasDead: history?.notes.some(note => note.type === 'action' && note.action === 'retry') || undefined,
+      wasDead,
+      wasUnrecoverable: (lastError !== undefined && isUnrecoverable(lastError)) || undefined,
       expiresInMs: deadlineMs === Infinity ? undefined : Math.ceil(deadlineMs - state.ports.now()),
     }
     return encodeQueuedInput({ taskId, input, extras })

@@ -215,7 +215,7 @@ export class RunningAttempt {
     return this.#aborted === 'leaving' || this.#aborted === 'cutOff'
   }
 
-  /** The wait for resources is no part of the run time. Neither is a batch that was split up. */
+  /** The wait for resources is no part of the run time. */
   restartClock(): void {
     this.#startedAtMs = realClock.nowMs()
   }

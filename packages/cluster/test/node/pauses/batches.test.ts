@@ -159,38 +159,32 @@ function picky(error: Error) {
   return { save, sizes }
 }
 
-test.for([new RangeError('bad'), new UnrecoverableError('bad')])(
-  'batches - single attempts run once, and alone after retryDead: $name',
-  error =>
-    story(async ({ queue }) => {
-      const { save, sizes } = picky(error)
-      await queue.addMany(rows(3, { attempts: 1 }))
-      await queue.work(save)
-      await queue.drained()
-      expect(sizes).toEqual([3])
-      await queue.retryDead()
-      await queue.drained()
-      expect(sizes).toEqual([3, 1, 1, 1])
-      expect(await queue.stats()).toMatchObject({ succeeded: 2, dead: 1 })
-    }),
-)
-
 test.for([
-  ['an unrecoverable error', new UnrecoverableError('bad'), save => save],
-  [
-    "a step's own attempts",
-    new RangeError('bad'),
-    save => (n, context) => context.step('save', () => save(n, context), { attempts: 2 }),
-  ],
-])('batches - one bad row fails alone with %s', ([, error, wrap]) =>
+  ['a single attempt', new RangeError('bad'), 1],
+  ['an unrecoverable error', new UnrecoverableError('bad'), 3],
+])('batches - with %s, tasks run once, and alone after retryDead', ([, error, attempts]) =>
   story(async ({ queue }) => {
     const { save, sizes } = picky(error)
-    const tasks = await queue.addMany(rows(3))
-    await queue.work(wrap(save), { concurrency: 3 })
-    expect(await endsOf(tasks)).toEqual(['done', error.name, 'done'])
+    await queue.addMany(rows(3, { attempts }))
+    await queue.work(save)
+    await queue.drained()
+    expect(sizes).toEqual([3])
+    await queue.retryDead()
+    await queue.drained()
     expect(sizes).toEqual([3, 1, 1, 1])
+    expect(await queue.stats()).toMatchObject({ succeeded: 2, dead: 1 })
   }),
 )
+
+test("batches - one bad row fails alone with a step's own attempts", () =>
+  story(async ({ queue }) => {
+    const { save, sizes } = picky(new RangeError('bad'))
+    const tasks = await queue.addMany(rows(3))
+    const flow = (n, context) => context.step('save', () => save(n, context), { attempts: 2 })
+    await queue.work(flow, { concurrency: 3 })
+    expect(await endsOf(tasks)).toEqual(['done', 'RangeError', 'done'])
+    expect(sizes).toEqual([3, 1, 1, 1])
+  }))
 
 test('batches - do not repeat the work after a list of the wrong length', () =>
   story(async ({ queue }) => {
