@@ -4,6 +4,7 @@ import { types } from 'node:util'
 import { formatEndpoint, TimeoutError, UsageError, type Clock, type Timer } from '@conclave/core'
 import { isFailureToConnect } from '../fetch-failure.ts'
 import type { ServiceInstance } from '../service-instance.ts'
+import { followWeakly } from './weak-follower.ts'
 
 /** The options of `fetch`, and how to choose an instance and when to try another. */
 export interface ServiceRequestInit extends RequestInit {
@@ -39,7 +40,7 @@ const IDEMPOTENT_METHODS = new Set(['GET', 'HEAD', 'OPTIONS', 'TRACE', 'PUT', 'D
 /** An instance must be lost at two checks in a row, because the news of a graceful departure can follow the removal. */
 const LOSS_CHECK_INTERVAL_MS = 250
 
-/** Node.js 20 may collect a timeout signal that only `AbortSignal.any` refers to. The body must still obey that signal. */
+/** All links from the caller's signal are weak, and a response body must still obey that signal. */
 const signalsOfBodies = new WeakMap<object, unknown>()
 
 export class ServiceRequest {
@@ -48,6 +49,7 @@ export class ServiceRequest {
   readonly signal: AbortSignal | undefined
   /** A stream can be sent only once. */
   readonly isStream: boolean
+  readonly #caller: AbortController | undefined
   readonly #isIdempotent: boolean
   readonly #transport: Transport
   readonly #path: string
@@ -63,7 +65,8 @@ export class ServiceRequest {
     // After a redirect, a refused connection no longer proves that nothing was done.
     if (!isIdempotent) init.redirect ??= 'manual'
     this.key = key
-    this.signal = deadline === undefined ? (init.signal ?? undefined) : either(deadline, init.signal)
+    this.#caller = init.signal ? followWeakly(init.signal) : undefined
+    this.signal = deadline === undefined ? this.#caller?.signal : either(deadline, this.#caller?.signal)
     this.isStream = typeof init.body === 'object' && init.body !== null && Symbol.asyncIterator in init.body
     this.#isIdempotent = isIdempotent
     this.#transport = transport
@@ -124,8 +127,7 @@ export class ServiceRequest {
     try {
       const signal = either(giveUp.signal, this.signal)
       const response = await fetch(url, { ...this.#init, signal })
-      if (response.body instanceof ReadableStream)
-        signalsOfBodies.set(response.body, [signal, this.signal, this.#init.signal])
+      signalsOfBodies.set(holderOf(response), [signal, this.signal, this.#caller])
       return response
     } finally {
       timeout?.cancel()
@@ -134,9 +136,13 @@ export class ServiceRequest {
   }
 }
 
-/** `fetch` also accepts the signals of polyfills, which `AbortSignal.any` may refuse. */
-function either(own: AbortSignal, other: AbortSignal | null | undefined): AbortSignal {
-  return other instanceof AbortSignal ? AbortSignal.any([own, other]) : (other ?? own)
+/** A body can outlive its response. A custom `fetch` may return any kind of body. */
+function holderOf(response: Response): object {
+  return (typeof response.body === 'object' && response.body) || response
+}
+
+function either(own: AbortSignal, other: AbortSignal | undefined): AbortSignal {
+  return other === undefined ? own : AbortSignal.any([own, other])
 }
 
 /** Whether the caller has given up, or the request is invalid. */

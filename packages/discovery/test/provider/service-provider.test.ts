@@ -1,5 +1,9 @@
+import { getEventListeners } from 'node:events'
 import { createServer, type RequestListener, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import { setImmediate } from 'node:timers/promises'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import { ZooKeeper } from '@conclave/client'
 import {
   ServiceRegistry,
@@ -12,6 +16,13 @@ import { eventually, SimulatedServer } from '@conclave/testing'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 
 const firstById: ProviderStrategy = instances => instances.toSorted((a, b) => (a.id < b.id ? -1 : 1))[0]
+
+async function collectGarbage() {
+  await setImmediate()
+  setFlagsFromString('--expose-gc')
+  runInNewContext('gc')()
+  setFlagsFromString('--no-expose-gc')
+}
 
 let simulated: SimulatedServer
 let zk: ZooKeeper
@@ -127,6 +138,30 @@ describe('fetch', () => {
       response.writeHead(code, headers).end()
   const hangUp: RequestListener = request => request.socket.destroy()
   const POST = { method: 'POST', body: 'order' }
+
+  test('a long-lived signal - keeps nothing of finished requests', async () => {
+    const { signal } = new AbortController()
+    await serve('a')
+    const send = async () => (await provider.fetch('/', { signal })).text()
+    const answers = Promise.all(Array.from({ length: 20 }, send))
+    expect(getEventListeners(signal, 'abort')).toHaveLength(1)
+    await answers
+    servers[0]!.closeAllConnections()
+    await eventually(() => collectGarbage().then(() => getEventListeners(signal, 'abort').length === 0))
+  })
+
+  test('a long-lived signal - aborts a body after a garbage collection', async () => {
+    const controller = new AbortController()
+    await serve('a', (_, response) => response.write('part'))
+    const text = provider.fetch('/', { signal: controller.signal }).then(async response => {
+      await collectGarbage()
+      await collectGarbage()
+      const reading = response.text()
+      controller.abort()
+      return reading
+    })
+    await expect(text).rejects.toMatchObject({ name: 'AbortError' })
+  })
 
   test('an instance that cannot be reached - the next one gets every request', async () => {
     await registry.register({ serviceName: 'web', id: 'a', address: '127.0.0.1', port: await closedPort() })
