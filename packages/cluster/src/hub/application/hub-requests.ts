@@ -17,7 +17,7 @@ import {
   type Platform,
   type Timer,
 } from '@conclave/core'
-import { isBudgetRefusal } from '../protocol/budget-refusal.ts'
+import { budgetRefusal, isBudgetRefusal } from '../protocol/budget-refusal.ts'
 import { Exchange, ExchangeCut } from '../protocol/exchange.ts'
 import type { Envelope, ProcedureName, Procedures } from '../protocol/procedures.ts'
 import { onlyReads } from '../protocol/scopes.ts'
@@ -122,11 +122,13 @@ export class HubRequests {
           const sent = isResuming ? { ...envelope, args: [id] } : envelope
           return (yield* attempt(exchange, sent, options)) as Result<Name>
         } catch (error) {
-          overload = isBudgetRefusal(error) ? error : undefined
+          // An earlier attempt may have been applied.
+          overload = isBudgetRefusal(error) ? budgetRefusal(outcome) : undefined
           if (overload !== undefined) {
             exchange.abort(OVER)
             exchange = undefined
-            deadline ??= clock.setTimer(this.outageMs, onLate)
+            // The deadline may have passed during this attempt.
+            if (deadline === undefined) onLate()
             continue
           }
           if (isResuming && isUnknownToHub(error)) {

@@ -1,8 +1,9 @@
+import type { Outcome } from '@conclave/core'
 import { OverloadedError } from '../../base/tasks/overloaded-error.ts'
 
 /** The hub has no memory for a request, and has not read it. So any request is safe to repeat after this error. */
-export function budgetRefusal(): OverloadedError {
-  return Object.assign(new OverloadedError('for its memory, the hub has'), { isOverBudget: true })
+export function budgetRefusal(outcome?: Outcome): OverloadedError {
+  return Object.assign(new OverloadedError('for its memory, the hub has', outcome), { isOverBudget: true })
 }
 
 /** A 0.6.0 hub sends no `isOverBudget`, so only its message tells it from a full node. */

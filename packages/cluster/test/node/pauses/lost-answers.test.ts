@@ -1,8 +1,10 @@
 // @module-tag ci
 
 import { deferred } from '@conclave/core'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { UNASKED_CHARS } from '../../../src/calls/call-server.ts'
+import { budgetRefusal } from '../../../src/hub/protocol/budget-refusal.ts'
+import { RequestBudget } from '../../../src/hub/service/request-budget.ts'
 import { RESUME_MS } from '../../../src/hub/service/resumable-requests.ts'
 import { withHub, type HubWorld } from '../../support/pauses/hub/hub-world.ts'
 
@@ -262,3 +264,16 @@ describe('a call', () => {
     )
   })
 })
+
+test('a lost answer stays unknown if the hub has no memory for the repeats', () =>
+  withHub(async world => {
+    const app = await world.connect('app')
+    app.host.latencyMs = 100
+    const asking = app.host
+      .run(() => app.connection.requests.ask('worker.unregister', ['w']))
+      .catch(error => error)
+    await world.sleep(150)
+    app.breakTunnel()
+    using _full = vi.spyOn(RequestBudget.prototype, 'admit').mockRejectedValue(budgetRefusal())
+    expect(await asking).toMatchObject({ code: 'OVERLOADED', outcome: 'unknown' })
+  }))
