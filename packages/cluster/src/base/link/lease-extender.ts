@@ -1,12 +1,11 @@
 import type { Clock, Connection, Timer } from '@conclave/core'
-import type { ExtensionRequest, LeaseAnswer } from './lease-messages.ts'
+import { EXTENSION_INTERVAL_MS, type ExtensionRequest, type LeaseAnswer } from './lease-messages.ts'
 import { Link } from './link.ts'
 import { momentOf } from './moment.ts'
 
 /** Shorter than the dialer's pause, so that the stream is waiting when the next tunnel opens. */
 const CONNECT_DELAY_MS = 200
-/** The interval is long after an answer, because the hub is still busy with the other workers. */
-const INTERVAL_MS = { unanswered: 1_000, answered: 4_000 }
+const UNANSWERED_MS = 1_000
 
 export interface ExtenderPorts {
   readonly clock: Clock
@@ -47,7 +46,7 @@ export class LeaseExtender {
       onMessage: header => {
         const answer = header as LeaseAnswer
         if (this.#isClosed || answer.type !== 'renewed') return
-        this.#plan(Math.min(INTERVAL_MS.answered, answer.leaseMs / 3), () => this.#ask())
+        this.#plan(Math.min(EXTENSION_INTERVAL_MS, answer.leaseMs / 3), () => this.#ask())
         this.#onAnswer(answer)
       },
       onClose: () => this.#connectSoon(),
@@ -57,7 +56,7 @@ export class LeaseExtender {
 
   #ask(): void {
     const { clock, identity, hasSeat } = this.#ports
-    this.#plan(INTERVAL_MS.unanswered, () => this.#ask())
+    this.#plan(UNANSWERED_MS, () => this.#ask())
     if (hasSeat()) return
     this.#link!.send({ type: 'extend', ...identity(), sentAt: momentOf(clock) } satisfies ExtensionRequest)
   }

@@ -50,3 +50,6 @@ export type LeaseAnswer =
 export function leaseMsOf({ leaseMs, queues }: LeaseTerms, queue: string | undefined): number {
   return queues.find(([name]) => name === queue)?.[1] ?? leaseMs
 }
+
+/** The pause after an answered extension. It is long, because the hub is still busy with the other workers. */
+export const EXTENSION_INTERVAL_MS = 4_000

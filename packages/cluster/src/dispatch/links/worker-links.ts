@@ -10,6 +10,7 @@ import {
 import type { DeathWatch } from '../../base/death/death-watch.ts'
 import type { MemberProcess } from '../../base/members/member-process.ts'
 import { LeaderLink } from '../../base/link/leader-link.ts'
+import { EXTENSION_INTERVAL_MS } from '../../base/link/lease-messages.ts'
 import { nodeIdOf, type WorkerIntroduction, type WorkerMessage } from '../../base/link/messages.ts'
 import type { Moment } from '../../base/link/moment.ts'
 import type { OfferedLinks } from '../../base/link/offered-links.ts'
@@ -20,6 +21,8 @@ import { WorkerChannel } from './worker-channel.ts'
 
 /** A worker that is registered but has no link for this long counts as unreachable. */
 export const LINK_GRACE_MS = 1_000
+/** A lease extension shows that the worker's link is on its way, so the worker has until its next extension. */
+const EXTENDED_GRACE_MS = EXTENSION_INTERVAL_MS + LINK_GRACE_MS
 /** A worker notices a silent link at most this much later than the leader. */
 const NOTICE_MS = 20_000
 /** For nodes that publish no `Presence`. */
@@ -57,7 +60,7 @@ export interface WorkerLinksHandler {
 }
 
 interface WorkerPeer {
-  readonly endpoint: Endpoint
+  endpoint: Endpoint
   readonly backoff: Backoff
   readonly sessionTimeoutMs: number
   /** When its last link has ended, or when the leader has found it. */
@@ -69,7 +72,7 @@ interface WorkerPeer {
   /** The last reading of the worker's clocks, and when it arrived. */
   reading?: { readonly sentAt: Moment; readonly heardAtMs: number } | undefined
   link?: LeaderLink
-  /** `down` lasts for `LINK_GRACE_MS`. */
+  /** `down` lasts for `LINK_GRACE_MS`, or while the worker extends its lease. */
   state: 'open' | 'down' | 'unreachable'
   hasLinked?: true
   /** Whether the worker has been reported as gone since its last link. */
@@ -105,6 +108,8 @@ export class WorkerLinks {
   add(workerId: string, endpoint: Endpoint, presence?: Presence): void {
     const known = this.#peers.get(workerId)
     if (known !== undefined && formatEndpoint(known.endpoint) === formatEndpoint(endpoint)) return
+    // A worker without a port may reconnect from anywhere. Only its incarnation shows a new process.
+    if (known?.endpoint.port === 0 && endpoint.port === 0) return void (known.endpoint = endpoint)
     this.remove(workerId)
     const peer: WorkerPeer = {
       endpoint,
@@ -288,18 +293,25 @@ export class WorkerLinks {
   #startGrace(workerId: string, peer: WorkerPeer): void {
     const { clock } = this.#options.platform
     peer.unlinkedAtMs = clock.nowMs()
-    peer.grace = clock.setTimer(LINK_GRACE_MS, () => {
-      peer.state = 'unreachable'
-      // By then, the worker's `WorkerPermit` has ended.
-      const patienceMs = (CUT_OFF_TIMEOUTS + 1) * peer.sessionTimeoutMs + NOTICE_MS
-      peer.grace = clock.setTimer(patienceMs - LINK_GRACE_MS, () => this.#forget(workerId, peer))
-      peer.examined ??= this.#examine(workerId, peer)
-      // Give a worker of a hub more time for its first link. After a restart of the hub they return one by
-      // one, and the first must not take the recorded tasks of the others.
-      const isExpected = peer.endpoint.port === 0 && !peer.hasLinked
-      if (!peer.isGone && !isExpected) this.#handler.onAbsent(workerId, false)
-      this.#handler.onUnreachable()
-    })
+    peer.grace = clock.setTimer(LINK_GRACE_MS, () => this.#endGrace(workerId, peer))
+  }
+
+  #endGrace(workerId: string, peer: WorkerPeer): void {
+    const { clock } = this.#options.platform
+    const heardAtMs = this.#options.leases?.holders.heardAtMsOf(workerId) ?? -Infinity
+    const leftMs = heardAtMs + EXTENDED_GRACE_MS - clock.nowMs()
+    if (peer.hasLinked && heardAtMs > peer.unlinkedAtMs && leftMs > 0)
+      return void (peer.grace = clock.setTimer(Math.ceil(leftMs), () => this.#endGrace(workerId, peer)))
+    peer.state = 'unreachable'
+    // By then, the worker's `WorkerPermit` has ended.
+    const patienceMs = (CUT_OFF_TIMEOUTS + 1) * peer.sessionTimeoutMs + NOTICE_MS
+    peer.grace = clock.setTimer(patienceMs - LINK_GRACE_MS, () => this.#forget(workerId, peer))
+    peer.examined ??= this.#examine(workerId, peer)
+    // Give a worker of a hub more time for its first link. After a restart of the hub they return one by
+    // one, and the first must not take the recorded tasks of the others.
+    const isExpected = peer.endpoint.port === 0 && !peer.hasLinked
+    if (!peer.isGone && !isExpected) this.#handler.onAbsent(workerId, false)
+    this.#handler.onUnreachable()
   }
 
   /** Gives the worker's tasks to others. */

@@ -99,6 +99,36 @@ describe('lease extensions', () => {
       expect(told).toEqual(['hang aborts on w', expect.stringMatching(/^hang begins/)])
     }))
 
+  describe('under the same leader', () => {
+    const reconnected = tell =>
+      story(async scene => {
+        const { world, w, hang } = scene
+        await hang({})
+        await world.sleep(2_000)
+        world.hub.deferMs = 9_000
+        w.breakTunnel()
+        w.cutOff()
+        await world.sleep(300)
+        w.reconnect()
+        await world.sleep(3_000)
+        expect([scene.told, w.connection.seat.isTaken]).toEqual([[], false])
+        await tell(scene)
+      })
+
+    test('keep a plain task while the seat waits', () =>
+      reconnected(async ({ world, w, told }) => {
+        await world.sleep(20_000)
+        expect([told, w.connection.seat.isTaken]).toEqual([[], true])
+      }))
+
+    test('give a plain task up when they stop', () =>
+      reconnected(async ({ world, w, told }) => {
+        w.cutOff()
+        await world.sleep(5_000)
+        expect(told).toEqual(['hang begins on rival'])
+      }))
+  })
+
   test('a seat that is as short as the lease does not wait', () =>
     story(
       async ({ world, w, told, hang }) => {

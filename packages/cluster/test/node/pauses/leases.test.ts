@@ -458,3 +458,14 @@ test('leases - a worker that closes while the hub resumes its seat frees its key
     await w.cluster.close({ timeoutMs: 0 })
     expect(await secondsFor(task.result())).toBeLessThan(5)
   }))
+
+test('a worker that reconnects from another address keeps its exclusive task', () =>
+  story(async ({ world, w, told, hang }) => {
+    await hang({ orderKey: 'k' })
+    w.host.movedTo = '192.0.2.7'
+    for (let breaks = 0; breaks < 3; breaks++) {
+      w.breakTunnel()
+      await world.sleep(10_000)
+    }
+    expect(told).toEqual([])
+  }))

@@ -16,6 +16,8 @@ export interface Surroundings {
 
 /** A process on a machine of its own. Unlike a `SimulatedProcess`, it can die, and each of its faults ends separately. */
 export class Host {
+  /** The local address of new tunnels, if it is not the name. */
+  movedTo: string | undefined
   readonly name: string
   readonly platform: Pick<Platform, 'clock' | 'network' | 'random'>
   readonly onRequest: OnRequest

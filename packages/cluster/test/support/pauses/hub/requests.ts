@@ -46,7 +46,7 @@ export function socketOf(host: Host, connection: Connection): Socket {
     return request === undefined ? send() : host.onRequest(request, send)
   }
   const socket = Object.assign(new EventEmitter(), {
-    localAddress: host.name,
+    localAddress: host.movedTo ?? host.name,
     remoteAddress: connection.remote.host,
     writableLength: 0,
     write,
