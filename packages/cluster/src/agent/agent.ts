@@ -216,7 +216,8 @@ export class Agent {
       signal: this.#closing.signal,
     })) {
       if (this.#fleet !== undefined) return
-      this.#plan(decodePlan(data).agents[this.id], [])
+      const { agents, spared } = decodePlan(data)
+      this.#plan(spared?.includes(this.id) ? undefined : agents[this.id], [])
     }
   }
 

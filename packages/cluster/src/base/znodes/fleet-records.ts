@@ -23,6 +23,8 @@ export interface FleetPlan {
   readonly empty: readonly string[]
   /** The named programs that the plan covers. Absent up to 0.6.0. */
   readonly programs?: readonly string[] | undefined
+  /** The agents that autoscaling leaves alone. Their entries in `agents` are placeholders. Absent up to 0.6.0. */
+  readonly spared?: readonly string[] | undefined
 }
 
 export const NO_SETTINGS: FleetSettings = { target: null, drained: [] }
@@ -43,12 +45,13 @@ export function decodeSettings(data: Uint8Array | null, path: string): FleetSett
 export function decodePlan(data: Uint8Array | null): FleetPlan {
   const value = parseJson(data)
   if (!isRecord(value)) return NO_PLAN
-  const { agents, empty, programs } = value
+  const { agents, empty, programs, spared } = value
   const isPlan = isRecord(agents) && Object.values(agents).every(isCount)
   return {
     agents: isPlan ? (agents as Record<string, number>) : {},
     empty: isTexts(empty) ? empty : [],
     programs: isTexts(programs) ? programs : undefined,
+    spared: isTexts(spared) ? spared : undefined,
   }
 }
 

@@ -38,14 +38,15 @@ export class ProgramPlanner {
     if (plan === undefined) return undefined
     const planned = [...this.#programs].filter(([, program]) => program.plan !== undefined)
     // Agents up to 0.6.0 follow a plan only if it lists every unnamed agent.
-    const spared = this.#agents.filter(agent => isSpared(agent, target))
+    const spared = this.#agents.filter(agent => isSpared(agent, target)).map(({ agentId }) => agentId)
     return {
       agents: Object.fromEntries([
-        ...spared.map(({ agentId }) => [agentId, 0] as const),
+        ...spared.map(agentId => [agentId, 0] as const),
         ...planned.flatMap(([, program]) => Object.entries(program.plan!.agents)),
       ]),
       empty: plan.empty,
       programs: planned.flatMap(([name]) => name ?? []),
+      ...(spared.length > 0 && { spared }),
     }
   }
 

@@ -42,6 +42,8 @@ export function shareOf(self: ListedAgent, present: number, state: FleetState): 
     const minimum = isUnplanned || scaled.length === 0 ? target.min : 0
     return Math.max(present, spread(minimum, peers.map(counted))[self.agentId] ?? 0) || undefined
   }
+  // The plan lags behind a first join or a new target, and has no share for this agent yet.
+  if (hasCandidates && plan.spared?.includes(self.agentId)) return present
   const usable = scaled.map(counted)
   // Only a leader knows the load, and which nodes have tasks.
   const planned = hasCandidates ? plan.agents : {}

@@ -1,0 +1,35 @@
+import { expect, test } from 'vitest'
+import { completeAgent } from '../../../src/base/members/agent-record.ts'
+import { decodePlan } from '../../../src/base/znodes/fleet-records.ts'
+import { ProgramPlanner } from '../../../src/operations/fleet/program-planner.ts'
+import { shareOf, type ListedAgent } from '../../../src/operations/fleet/shares.ts'
+
+const RANGE = { min: 2, max: 8 }
+
+function agent(agentId: string, count: number, more: Partial<ListedAgent> = {}): ListedAgent {
+  const nodes = Array.from({ length: count }, (_, place) => agentId + place)
+  const isNode = more.onlyServes !== true
+  const copies = nodes.map((name, place) => ({ name, place, state: 'up' as const, isNode, restarts: 0 }))
+  return { ...completeAgent({ agentId, host: agentId, pid: 1, capacity: 1, nodes, copies }), ...more }
+}
+
+test.each([
+  ['its first join', RANGE, false],
+  ['a fixed target', { min: 6, max: 6 }, true],
+])('planner - after %s, a spared agent keeps its copies until it has a share', (_, target, onlyServes) => {
+  const planner = new ProgramPlanner(0)
+  const workers = agent('workers', 6)
+  planner.setSettings({ target: RANGE, drained: [] }, new Map(), 0)
+  planner.setAgents([workers, agent('web', 2, { onlyServes: true })], 0)
+  planner.sample({ workers: [], backlogs: [], demand: () => 0 }, new Set(), 0)
+  expect(planner.plan!.agents).toEqual({ workers: 6, web: 0 })
+
+  const web = agent('web', 2, { onlyServes })
+  const state = { settings: { target, drained: [] }, agents: [workers, web], hasCandidates: true }
+  const share = () =>
+    shareOf(web, 2, { ...state, plan: decodePlan(Buffer.from(JSON.stringify(planner.plan))) })
+  expect(share()).toBe(2)
+  planner.setSettings(state.settings, new Map(), 1)
+  planner.setAgents(state.agents, 1)
+  expect(share()).toBe(3)
+})
