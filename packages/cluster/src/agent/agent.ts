@@ -30,7 +30,7 @@ import {
   type RestartAnswer,
   type AgentRestartOptions,
 } from '../operations/fleet/restart-request.ts'
-import { shareOf, type FleetState } from '../operations/fleet/shares.ts'
+import { isSpared, shareOf, type FleetState, type ListedAgent } from '../operations/fleet/shares.ts'
 import { encodeAgentRecord, type StoredAgent } from '../base/members/agent-record.ts'
 import { ensureCluster } from '../base/znodes/access.ts'
 import { decodePlan, NO_PLAN } from '../base/znodes/fleet-records.ts'
@@ -89,6 +89,8 @@ export class Agent {
   #registration: PersistentNode | undefined
   /** Set if the copies need not be nodes. There may be no leader then, so the agent computes its own share. */
   #fleet: FleetView | undefined
+  /** Set while autoscaling leaves this agent alone. */
+  #spared: { readonly self: ListedAgent; readonly state: FleetState } | undefined
   #stablePort: StablePort | undefined
   #publishedRecord: string | undefined
   #hasOldLeader = false
@@ -227,7 +229,9 @@ export class Agent {
       this.#warnOfOldLeader(state)
       // Between two sessions, the agent is not in the list.
       const self = state.agents.find(({ agentId }) => agentId === this.id)
-      if (self !== undefined) this.#plan(shareOf(self, this.size, state), state.settings.drained)
+      if (self === undefined) return
+      this.#spared = isSpared(self, state.settings.target) ? { self, state } : undefined
+      this.#plan(shareOf(self, this.size, state, this.#ownSize), state.settings.drained)
     }, this.#warn('the settings of the fleet are not applied'))
     this.#onChange()
   }
@@ -259,11 +263,12 @@ export class Agent {
 
   /**
    * Changes how many copies the agent keeps alive. Surplus copies leave gracefully. If the cluster has a target
-   * (`Cluster.scale`), `size` applies only after the target is removed.
+   * (`Cluster.scale`), `size` applies only after the target is removed. An unnamed service under a range is exempt.
    */
   scale(size: number): void {
     if (!Number.isSafeInteger(size) || size < 0) throw new UsageError(`an agent cannot run ${size} nodes`)
     this.#ownSize = size
+    if (this.#spared !== undefined) this.#plannedSize = shareOf(this.#spared.self, size, this.#spared.state)
     this.#places.desire(this.size, this.#drained)
   }
 

@@ -21,7 +21,12 @@ export interface FleetState {
 }
 
 /** Returns how many copies an agent should run, or `undefined` if its own setting applies. It runs `present` copies now. */
-export function shareOf(self: ListedAgent, present: number, state: FleetState): number | undefined {
+export function shareOf(
+  self: ListedAgent,
+  present: number,
+  state: FleetState,
+  ownSize = 0,
+): number | undefined {
   const {
     settings: { target, drained },
     plan,
@@ -40,7 +45,9 @@ export function shareOf(self: ListedAgent, present: number, state: FleetState): 
     if (isDrained) return 0
     // Nobody autoscales these copies. They still make up the minimum, unless workers do.
     const minimum = isUnplanned || scaled.length === 0 ? target.min : 0
-    return Math.max(present, spread(minimum, peers.map(counted))[self.agentId] ?? 0) || undefined
+    // Until its first copy is up, a service passes for a worker. So `present` may be a worker's share.
+    const kept = isSpared(self, target) ? Math.max(present, ownSize) : present
+    return Math.max(kept, spread(minimum, peers.map(counted))[self.agentId] ?? 0) || undefined
   }
   // The plan lags behind a first join or a new target, and has no share for this agent yet.
   if (hasCandidates && plan.spared?.includes(self.agentId)) return present
