@@ -112,11 +112,30 @@ export class ProgramPlanner {
     const hasWorked = work.workers.some(
       each => each.assignedAtMs > this.#sampledAtMs && members.has(each.nodeId),
     )
+    const yielding = new Set(this.#programsAfter(program).flatMap(each => nodesAboveMinimum(each, work)))
+    const workers = work.workers.filter(({ nodeId }) => members.has(nodeId) || !yielding.has(nodeId))
     return Math.max(
       Number(hasWorked),
-      neededNodes(work, members, spec => wakesFor(spec, serves, named)),
+      neededNodes({ ...work, workers }, members, spec => wakesFor(spec, serves, named)),
     )
   }
+
+  /**
+   * Programs claim shared demand in an order that every leader agrees on. If each subtracted the other's slots, both would oscillate.
+   * The unnamed program sorts last, because it wakes for work that it may not serve.
+   */
+  #programsAfter(program: PlannedProgram): readonly PlannedProgram[] {
+    const ordered = [...this.#programs.keys()].sort().map(name => this.#programs.get(name)!)
+    return ordered.slice(ordered.indexOf(program) + 1)
+  }
+}
+
+/** Returns the nodes that autoscaling could remove from a program. */
+function nodesAboveMinimum({ target, members }: PlannedProgram, { workers }: FleetWork): readonly string[] {
+  if (target === null || target.min === target.max) return []
+  const copies = new Set(workers.flatMap(({ nodeId }) => members.get(nodeId) ?? []))
+  const kept = new Set([...copies].slice(0, target.min))
+  return [...members].flatMap(([nodeId, copy]) => (kept.has(copy) ? [] : nodeId))
 }
 
 /** Maps the nodes of these agents to the names of their copies. */

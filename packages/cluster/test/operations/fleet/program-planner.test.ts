@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest'
 import { completeAgent } from '../../../src/base/members/agent-record.ts'
 import { decodePlan } from '../../../src/base/znodes/fleet-records.ts'
+import type { BacklogSpec } from '../../../src/dispatch/backlog.ts'
+import { WorkerLoad } from '../../../src/dispatch/worker-load.ts'
 import { ProgramPlanner } from '../../../src/operations/fleet/program-planner.ts'
 import { shareOf, type ListedAgent } from '../../../src/operations/fleet/shares.ts'
 
@@ -33,3 +35,33 @@ test.each([
   planner.setAgents(state.agents, 1)
   expect(share()).toBe(3)
 })
+
+test.each([
+  [8, { min: 1, max: 8 }, '7+1'],
+  [12, { min: 1, max: 8 }, '8+4'],
+  [8, { min: 4, max: 8 }, '4+4'],
+  [8, { min: 3, max: 3 }, '5+3'],
+])(
+  'planner - two programs share a demand of %d, the second with %j, and settle at %s',
+  (demand, target, sizes) => {
+    const planner = new ProgramPlanner(0)
+    const serves = { queues: ['q'], tasks: ['work'] }
+    const records = { b: { target, serves }, a: { target: { min: 1, max: 8 }, serves } }
+    planner.setSettings({ target: null, drained: [] }, new Map(Object.entries(records)), 0)
+    const backlogs = [{ id: 'q', queue: 'q', task: 'work', needs: [] } as unknown as BacklogSpec]
+    const profile = { incarnation: '1', slots: 1, tasks: ['work'], labels: [], isSelf: false }
+    const seen = new Set<string>()
+    for (let nowMs = 0; nowMs < 900_000; nowMs += 1_000) {
+      const agents = ['a', 'b'].map(program =>
+        agent(program, planner.plan?.agents[program] ?? 1, { program }),
+      )
+      const workers = agents.flatMap(({ nodes }) =>
+        nodes.map(workerId => new WorkerLoad({ ...profile, workerId })),
+      )
+      planner.setAgents(agents, nowMs)
+      planner.sample({ workers, backlogs, demand: () => demand }, new Set(), nowMs)
+      if (nowMs > 120_000) seen.add(agents.map(({ nodes }) => nodes.length).join('+'))
+    }
+    expect([...seen]).toEqual([sizes])
+  },
+)
