@@ -154,6 +154,27 @@ test('memory limit - the last healthy copy keeps serving if its successor fails'
   expect(Number(await ask(port))).toBe(copy!.pid)
 })
 
+test('memory limit - the last healthy copy keeps serving during the trial of a restart', async () => {
+  const { agent: start, cluster, untilUp } = await open()
+  const port = await freePort()
+  const messages: string[] = []
+  const agent = await start(['node', '-e', LEAKY], {
+    listen: { port },
+    maxMemoryBytes: 150 * 2 ** 20,
+    logger: { log: (_, message) => void messages.push(message) },
+  })
+  const old = await untilUp(1)
+  await eventually(async () => (await cluster.status()).programs![0]!.memoryBytes! > 0, { everyMs: 200 })
+  const leakDuringTrial = () =>
+    Promise.all([
+      agent.restart({ trialMs: 6_000 }),
+      untilUp(2).then(() => process.kill(old[0]!.pid!, 'SIGUSR2')),
+    ])
+  expect(await statusesDuring(port, 'POST', leakDuringTrial)).toEqual([200])
+  expect(messages).toContain('the agent replaces a copy')
+  await untilUp(1, old)
+})
+
 test('stable port - logs its last failures at a stop', async () => {
   const { agent: start } = await open()
   const listen = { port: await freePort() }

@@ -178,7 +178,8 @@ export class Agent {
             maxBytes,
             logger: this.#logger,
             clock: this.#platform.clock,
-            replaceBeside: (copy, problem) => this.#newRestart({ trialMs: 0 }).replaceBeside(copy, problem),
+            replaceBeside: (copy, problem) =>
+              this.#enqueueRestart(() => this.#newRestart({ trialMs: 0 }).replaceBeside(copy, problem)),
           })
     const intervalMs = limit === undefined ? USAGE_INTERVAL_MS : MEMORY_INTERVAL_MS
     for (let pauseMs = MEMORY_INTERVAL_MS; ; pauseMs = intervalMs) {
@@ -277,11 +278,15 @@ export class Agent {
    * Otherwise the call rejects with the code `RESTART_FAILED`, and the remaining copies keep running.
    */
   restart(options: AgentRestartOptions = {}): Promise<void> {
-    const restarting = orAborted(this.#lastRestart, options.signal).then(() => this.#restart(options))
-    this.#lastRestart = Promise.all([
-      this.#lastRestart,
-      restarting.catch(this.#warn('a restart has failed')),
-    ]).then(() => {})
+    const restarting = this.#enqueueRestart(() => this.#restart(options), options.signal)
+    restarting.catch(this.#warn('a restart has failed'))
+    return restarting
+  }
+
+  /** Restarts take turns. If two replaced the same copy, the slower restart would stop the successor without an overlap. */
+  #enqueueRestart(run: () => Promise<void>, signal?: AbortSignal): Promise<void> {
+    const restarting = orAborted(this.#lastRestart, signal).then(run)
+    this.#lastRestart = Promise.allSettled([this.#lastRestart, restarting]).then(() => {})
     return restarting
   }
 

@@ -48,7 +48,7 @@ export class MemoryLimit {
     const replicas = this.#replicas
     this.#isReplacing = true
     // An overlap costs memory, so only the last healthy copy gets one.
-    const isLast = !replicas.running.some(each => each !== copy && each.isHealthy)
+    const isLast = replicas.ready.every(each => each === copy)
     const { replaceBeside, logger, clock } = this.#options
     try {
       if (isLast && this.#proven.has(copy)) await replaceBeside(copy, problem)

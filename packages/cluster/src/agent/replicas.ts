@@ -68,6 +68,11 @@ export class Replicas {
       .filter(({ place }) => place < this.#count && !this.#vacant.includes(place))
   }
 
+  /** The copies that take requests. A copy on trial is not among them. */
+  get ready(): readonly Copy[] {
+    return this.wanted.filter(({ isHealthy, route }) => isHealthy && route?.isOpen !== false)
+  }
+
   get running(): readonly Copy[] {
     return [...this.#running]
   }
@@ -172,7 +177,7 @@ export class Replicas {
     const { wanted, history } = this
     return {
       desired: this.#count - this.#vacant.filter(place => place < this.#count).length,
-      ready: wanted.filter(({ isHealthy, route }) => isHealthy && route?.isOpen !== false).length,
+      ready: this.ready.length,
       restarts: this.#restarts,
       failures: history.failures,
       lastFailure: history.lastFailure?.slice(0, MAX_PROBLEM_CHARS),
@@ -304,11 +309,7 @@ export class Replicas {
   #notify(): void {
     for (const [index, { copy }] of this.#places)
       if (index >= this.#count && !this.#running.has(copy)) this.#places.delete(index)
-    this.#options
-      .stablePort()
-      ?.route(
-        this.wanted.flatMap(({ isHealthy, route }) => (isHealthy && route?.isOpen ? route.endpoint! : [])),
-      )
+    this.#options.stablePort()?.route(this.ready.flatMap(({ route }) => route?.endpoint ?? []))
     this.#changed.resolve()
     this.#changed = deferred()
     this.#options.onChange()
