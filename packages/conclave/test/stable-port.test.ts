@@ -25,7 +25,7 @@ async function listen(server: Server): Promise<number> {
 async function proxyTo(handlers: readonly (RequestListener | null)[], options = {}) {
   const copies = handlers.map(handler => handler && createServer({ maxHeaderSize: 32_768 }, handler))
   const ports = await Promise.all(copies.map(copy => (copy === null ? freePort() : listen(copy))))
-  const { server, backends } = createProxy(options, () => {})
+  const { server, backends, stopListening } = createProxy(options, () => {})
   backends.route(ports.map(port => ({ host, port })))
   const port = await listen(server)
   const open = (request: string) => {
@@ -37,6 +37,8 @@ async function proxyTo(handlers: readonly (RequestListener | null)[], options = 
     return { socket, closed, until: (part: string) => eventually(() => received.includes(part)) }
   }
   return {
+    server,
+    stopListening,
     copies,
     open,
     ask: (init?: RequestInit) => fetch(`http://${host}:${port}/`, init),
@@ -229,3 +231,48 @@ test.each([
     await drained
   },
 )
+
+test('stable port - a stop closes each connection after its response', async () => {
+  const held: ServerResponse[] = []
+  const { ask, open, stopListening } = await proxyTo([
+    ({ url }, response) => {
+      if (url === '/idle') return void response.end('first')
+      if (url === '/streaming') response.write('first')
+      held.push(response)
+    },
+  ])
+  const get = (path: string) => open(`GET /${path} HTTP/1.1\nHost: a\n\n`)
+  const [unused, idle, streaming, pending] = [open(''), get('idle'), get('streaming'), get('pending')]
+  await Promise.all([idle.until('first'), streaming.until('first'), eventually(() => held.length === 2)])
+  stopListening()
+  await Promise.all([unused.closed, idle.closed])
+  await expect(ask()).rejects.toMatchObject({ cause: { code: 'ECONNREFUSED' } })
+  for (const response of held) response.end('last')
+  expect(await streaming.closed).toMatch(/last\r\n0\r\n\r\n$/)
+  expect(await pending.closed).toMatch(/Connection: close.*last$/s)
+})
+
+test('stable port - a stop flushes a response that has ended', async () => {
+  const { server, open, stopListening } = await proxyTo([() => {}])
+  const client = open('GET / HTTP/1.1\nHost: a\n\n')
+  const [, response] = (await once(server, 'request')) as [unknown, ServerResponse]
+  const bytes = 2 ** 24
+  response.end(Buffer.alloc(bytes))
+  stopListening()
+  expect((await client.closed).length).toBeGreaterThan(bytes)
+})
+
+test('stable port - a stop lets an accepted upload finish', async () => {
+  let body: Promise<string> | undefined
+  const { open, stopListening } = await proxyTo([
+    (request, response) => {
+      body = text(request)
+      response.end('accepted')
+    },
+  ])
+  const client = open('POST / HTTP/1.1\nHost: a\nContent-Length: 2\n\na')
+  await client.until('accepted')
+  stopListening()
+  client.socket.write('b')
+  expect(await body).toBe('ab')
+})

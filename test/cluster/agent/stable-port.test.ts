@@ -111,6 +111,21 @@ test('stable port - an endless response delays a stop only for the grace period'
   await expect(response.text()).rejects.toThrow('terminated')
 })
 
+test('stable port - a stopping agent refuses connections while its requests drain', async () => {
+  const { agent: start, copies, untilUp } = await open()
+  const port = await freePort()
+  const program = web("(process.once('SIGUSR2', () => response.end('b')), 'a')").replace('.end', '.write')
+  const agent = await start(['node', '-e', program], { listen: { port } })
+  const [copy] = await untilUp(1)
+  const response = await fetch(`http://127.0.0.1:${port}`)
+  const closing = agent.close()
+  await eventually(async () => (await copies())[0]?.state === 'stopping')
+  await expect(ask(port)).rejects.toThrow('fetch failed')
+  process.kill(copy!.pid!, 'SIGUSR2')
+  expect(await response.text()).toBe('ab')
+  await closing
+})
+
 test('stable port - explains a program that ignores PORT, and a port that is in use', async () => {
   const { agent: start } = await open()
   const listen = { port: await freePort() }

@@ -343,6 +343,8 @@ export class Agent {
   close(): Promise<void> {
     return this.#lifecycle.close(async () => {
       this.#closing.abort(new ClosedError('the agent'))
+      // A load balancer tries another host after a refused connection, but passes a 503 on.
+      this.#stablePort?.stopListening()
       await this.#places.close()
       await this.#stablePort?.close()
       this.#closed.abort(new ClosedError('the agent'))

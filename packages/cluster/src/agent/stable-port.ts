@@ -29,6 +29,8 @@ export interface StablePort {
   route(copies: readonly Endpoint[]): void
   /** Resolves when the copy on this port has no open request. Take the copy out of the routes first. */
   drain(port: number): Promise<void>
+  /** Refuses new connections and ends keep-alive. Open requests continue. */
+  stopListening(): void
   close(): Promise<void>
 }
 

@@ -3,6 +3,7 @@ import type { Endpoint } from '@conclave/core'
 export type ToProxy =
   | { readonly type: 'route'; readonly copies: readonly Endpoint[] }
   | { readonly type: 'drain'; readonly id: number; readonly port: number }
+  | { readonly type: 'stopListening' }
   /** The thread reports its last failures, and exits. */
   | { readonly type: 'close' }
 

@@ -44,6 +44,7 @@ class ProxyThread implements StablePort {
   #thread: Worker | undefined
   #respawn: Timer | undefined
   #hasListened = false
+  #isStopping = false
 
   constructor(options: StablePortOptions, logger: Logger) {
     this.#options = options
@@ -60,7 +61,7 @@ class ProxyThread implements StablePort {
       .on('exit', () => {
         this.#thread = undefined
         for (const id of this.#drains.keys()) this.#onMessage({ type: 'drained', id })
-        this.#respawn = nodeClock.setTimer(RESPAWN_DELAY_MS, () => this.spawn())
+        if (!this.#isStopping) this.#respawn = nodeClock.setTimer(RESPAWN_DELAY_MS, () => this.spawn())
       })
     this.#send({ type: 'route', copies: this.#copies })
     return this.#thread
@@ -76,6 +77,12 @@ class ProxyThread implements StablePort {
     const id = this.#nextId++
     this.#send({ type: 'drain', id, port })
     await new Promise<void>(resolve => this.#drains.set(id, resolve))
+  }
+
+  stopListening(): void {
+    this.#isStopping = true
+    this.#respawn?.cancel()
+    this.#send({ type: 'stopListening' })
   }
 
   async close(): Promise<void> {

@@ -7,6 +7,7 @@ import type { StablePortOptions } from '@conclave/cluster'
 import { acceptFirst } from './accept-first.ts'
 import { Backends } from './backends.ts'
 import { ForwardedRequest, type ProxyContext } from './forwarded-request.ts'
+import { prepareGracefulStop } from './graceful-stop.ts'
 import { encodeHead, endToEndHeaders, hasBody } from './headers.ts'
 
 const SERVER_OPTIONS = {
@@ -24,7 +25,7 @@ const MAX_PIPELINED_REQUESTS = 32
 export function createProxy(
   options: Omit<StablePortOptions, 'host' | 'port'>,
   onFailure: ProxyContext['onFailure'],
-): { readonly server: Server; readonly backends: Backends } {
+): { readonly server: Server; readonly backends: Backends; readonly stopListening: () => void } {
   // The idle timeout exceeds the 60 s for which load balancers commonly reuse a connection.
   const { maxPendingRequests = 256, maxConnections = 10_000, idleTimeoutMs = 75_000 } = options
   const context = {
@@ -56,7 +57,7 @@ export function createProxy(
     for (const event of ['drain', 'timeout']) socket.on(event, () => response.emit(event))
     new ForwardedRequest(context, request, response, true).start()
   })
-  return { server, backends: context.backends }
+  return { server, backends: context.backends, stopListening: prepareGracefulStop(server) }
 }
 
 function isWebSocket(request: IncomingMessage): boolean {

@@ -23,7 +23,7 @@ function countFailure(reason: string): void {
   failures.set(reason, (failures.get(reason) ?? 0) + 1)
 }
 
-const { server, backends } = createProxy(options, countFailure)
+const { server, backends, stopListening } = createProxy(options, countFailure)
 parentPort!.on('message', (message: ToProxy) => {
   switch (message.type) {
     case 'route':
@@ -31,6 +31,8 @@ parentPort!.on('message', (message: ToProxy) => {
     case 'drain':
       void backends.drain(message.port).then(() => send({ type: 'drained', id: message.id }))
       return
+    case 'stopListening':
+      return stopListening()
     case 'close':
       reportFailures()
       process.exit()
