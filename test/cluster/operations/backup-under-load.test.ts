@@ -66,13 +66,13 @@ class Load {
   }
 }
 
-for (const { from, to, tags } of [
-  { from: embeddedServer, to: apacheZooKeeper, tags: [] },
+for (const { from, to } of [
+  { from: embeddedServer, to: apacheZooKeeper },
   { from: apacheZooKeeper, to: embeddedServer },
 ])
   test(
     `backup at full speed - from ${from.name} to ${to.name}, each resolved add and each scheduled run is there once`,
-    { tags: ['apache-zookeeper', ...tags] },
+    { tags: ['apache-zookeeper'] },
     async () => {
       await using folder = new TemporaryFolder()
       const [file, valuesFolder] = [join(folder.path, 'backup'), folder.path]
