@@ -125,7 +125,8 @@ export class ProgramPlanner {
    * The unnamed program sorts last, because it wakes for work that it may not serve.
    */
   #programsAfter(program: PlannedProgram): readonly PlannedProgram[] {
-    const ordered = [...this.#programs.keys()].sort().map(name => this.#programs.get(name)!)
+    const names = [...this.#programs.keys()].filter(name => name !== undefined).sort()
+    const ordered = [...names, undefined].map(name => this.#programs.get(name)!)
     return ordered.slice(ordered.indexOf(program) + 1)
   }
 }
