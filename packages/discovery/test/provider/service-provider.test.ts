@@ -1,10 +1,10 @@
 import { getEventListeners } from 'node:events'
 import { createServer, type RequestListener, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { setImmediate } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { ZooKeeper } from '@conclave/client'
+import { onNextTurn } from '@conclave/core'
 import {
   ServiceRegistry,
   type ProviderStrategy,
@@ -18,7 +18,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 const firstById: ProviderStrategy = instances => instances.toSorted((a, b) => (a.id < b.id ? -1 : 1))[0]
 
 async function collectGarbage() {
-  await setImmediate()
+  await new Promise<void>(onNextTurn)
   setFlagsFromString('--expose-gc')
   runInNewContext('gc')()
   setFlagsFromString('--no-expose-gc')
