@@ -122,7 +122,7 @@ export class Hub {
     const listener = await openPort({ host, port }, nodeClock, {
       intake: this.#intake,
       isReady: () => this.#health.isReady,
-      onTls: (socket, onAdmitted) => this.#tunnels.accept(socket, onAdmitted),
+      onTls: (socket, progress) => this.#tunnels.accept(socket, progress),
       onZooKeeperClient: remote =>
         this.#settings.logger.log(
           'warn',

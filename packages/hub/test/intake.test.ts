@@ -7,7 +7,7 @@ import {
   Intake,
   MAX_ACCEPTING_TURNS,
   MAX_DEFERRAL_MS,
-  RUSH_HANDSHAKES,
+  RUSH_CLIENTS,
   RUSH_MS,
 } from '../src/port/intake.ts'
 
@@ -23,8 +23,8 @@ function scene() {
     ...{ clock, intake, ran },
     connect: count => range(count).map(i => intake.addHandshake(() => ran.push(i))),
     defer: count => range(count).forEach(i => intake.defer(() => ran.push(i))),
-    shakeHands: count =>
-      Promise.all(range(count).map(() => new Promise<void>(done => intake.addHandshake(done)))),
+    /** These clients connect, and send their first requests. */
+    arrive: count => range(count).forEach(() => intake.addHandshake(() => {})()),
   }
 }
 
@@ -46,11 +46,11 @@ test('intake - the listen backlog goes first, but cannot starve the handshakes',
 })
 
 test('intake - defers only during a rush, and then works in batches', async () => {
-  const { clock, ran, defer, shakeHands } = scene()
-  await shakeHands(RUSH_HANDSHAKES)
+  const { clock, ran, defer, arrive } = scene()
+  arrive(RUSH_CLIENTS)
   defer(1)
   expect(ran.splice(0)).toEqual([0])
-  await shakeHands(1)
+  arrive(1)
   defer(BATCH_SIZE + 1)
   await clock.advance(RUSH_MS - 1)
   expect(ran).toEqual([])
@@ -60,13 +60,35 @@ test('intake - defers only during a rush, and then works in batches', async () =
   expect(ran).toEqual(range(BATCH_SIZE + 1))
 })
 
+test('intake - a rush lasts for as long as its clients need for their handshakes', async () => {
+  const { clock, intake, ran, defer } = scene()
+  const requests = range(RUSH_CLIENTS + 1).map(() => intake.addHandshake(() => {}))
+  await clock.advance(5 * RUSH_MS)
+  for (const request of requests) {
+    request()
+    defer(1)
+  }
+  await clock.advance(RUSH_MS - 1)
+  expect(ran).toEqual([])
+  await clock.advance(1)
+  expect(ran).toHaveLength(BATCH_SIZE)
+})
+
+test('intake - the further requests of a client are no rush', () => {
+  const { intake, ran, defer } = scene()
+  const request = intake.addHandshake(() => {})
+  range(RUSH_CLIENTS + 1).forEach(request)
+  defer(1)
+  expect(ran).toEqual([0])
+})
+
 test('intake - an endless rush defers no job for ever', async () => {
-  const { clock, ran, defer, shakeHands } = scene()
-  await shakeHands(RUSH_HANDSHAKES + 1)
+  const { clock, ran, defer, arrive } = scene()
+  arrive(RUSH_CLIENTS + 1)
   defer(1)
   let waitedMs = 0
   for (; ran.length === 0; waitedMs += RUSH_MS / 2) {
-    await shakeHands(RUSH_HANDSHAKES + 1)
+    arrive(RUSH_CLIENTS + 1)
     await clock.advance(RUSH_MS / 2)
   }
   expect(waitedMs).toBe(MAX_DEFERRAL_MS)

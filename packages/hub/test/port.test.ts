@@ -10,7 +10,7 @@ import { TICK_MS } from '../../client/src/hub/liveness.ts'
 import { addSecret, newAccess, pinsOf } from '../src/access/access-record.ts'
 import { newSecret } from '../src/access/secrets.ts'
 import { MAX_CLIENT_HELLO_BYTES, MAX_STRANGERS, openPort } from '../src/port/hub-port.ts'
-import { Intake } from '../src/port/intake.ts'
+import { Intake, RUSH_CLIENTS, RUSH_MS } from '../src/port/intake.ts'
 import { MAX_QUEUED_BYTES, Tunnels } from '../src/port/tunnels.ts'
 
 /** A dialer uses the clocks of the process. They follow the returned clock until the test ends. */
@@ -235,6 +235,19 @@ test("hub's port - clients wait for the start, while probes get their answers", 
   expect(isAdmitted).toBe(false)
   scene.intake.open()
   await admitted
+})
+
+test("hub's port - a client belongs to a rush until it sends a request", async () => {
+  await using scene = await portScene()
+  const ran: string[] = []
+  for (let count = 0; count < RUSH_CLIENTS; count++) await scene.secure()
+  await scene.application()
+  await scene.clock.advance(RUSH_MS)
+  scene.intake.defer(() => ran.push('at the limit'))
+  await scene.secure()
+  await scene.clock.advance(RUSH_MS)
+  scene.intake.defer(() => ran.push('above the limit'))
+  expect(ran).toEqual(['at the limit'])
 })
 
 test.for([

@@ -14,11 +14,17 @@ const STRANGER_MS = 10_000
 /** Beyond this number the oldest stranger goes, so that idle connections lock nobody out. */
 export const MAX_STRANGERS = 2_048
 
+/** The owner of the port reports how far a TLS client has come. */
+export interface ClientProgress {
+  /** The client has shown a secret. */
+  onAdmitted(): void
+  onRequest(): void
+}
+
 export interface PortOwner {
   readonly intake: Intake
   readonly isReady: () => boolean
-  /** Call `onAdmitted` when the client has shown a secret. */
-  onTls(socket: Socket, onAdmitted: () => void): void
+  onTls(socket: Socket, progress: ClientProgress): void
   /** Called only for the first client that speaks ZooKeeper's protocol without a tunnel. */
   onZooKeeperClient?(remote: Endpoint): void
 }
@@ -49,7 +55,9 @@ export async function openPort(endpoint: Endpoint, clock: Clock, owner: PortOwne
     socket.on('error', () => {}).once('close', () => forget(socket))
     socket.once('data', (first: Buffer) => {
       if (first[0] === TLS_HANDSHAKE)
-        return awaitTurn(socket, first, owner.intake, () => owner.onTls(socket, () => forget(socket)))
+        return awaitTurn(socket, first, owner.intake, onRequest =>
+          owner.onTls(socket, { onAdmitted: () => forget(socket), onRequest }),
+        )
       if (!hasSeenZooKeeper && first.length >= 4 && ZOOKEEPER_HANDSHAKES.includes(first.readInt32BE())) {
         hasSeenZooKeeper = true
         owner.onZooKeeperClient?.({ host: socket.remoteAddress ?? '', port: socket.remotePort ?? 0 })
@@ -73,18 +81,26 @@ export async function openPort(endpoint: Endpoint, clock: Clock, owner: PortOwne
  * Keeps reading while the handshake waits, and for at least one turn of the event loop, to see whether the client
  * gives up. After a restart, handshakes with such clients would make all those behind them give up too.
  */
-function awaitTurn(socket: Socket, first: Buffer, intake: Intake, proceed: () => void): void {
+function awaitTurn(
+  socket: Socket,
+  first: Buffer,
+  intake: Intake,
+  proceed: (onRequest: () => void) => void,
+): void {
   let received = Buffer.alloc(0)
   const collect = (more: Buffer): void => {
     received = Buffer.concat([received, more])
     if (received.length > MAX_CLIENT_HELLO_BYTES) socket.destroy()
   }
-  const start = (): void => {
-    if (!socket.readable) return
-    socket.off('data', collect).pause().unshift(received)
-    proceed()
+  const enqueue = (): void => {
+    const leaveIntake = intake.addHandshake(() => {
+      if (!socket.readable) return
+      socket.off('data', collect).pause().unshift(received)
+      proceed(leaveIntake)
+    })
+    socket.once('close', leaveIntake)
   }
   collect(first)
   socket.on('data', collect)
-  setImmediate(() => socket.readable && socket.once('close', intake.addHandshake(start)))
+  setImmediate(() => socket.readable && enqueue())
 }

@@ -7,8 +7,8 @@ export const BATCH_SIZE = 16
  * clients before it. Up to this many turns in a row therefore only accept.
  */
 export const MAX_ACCEPTING_TURNS = 256
-/** A rush is more than this many handshakes within `RUSH_MS`. */
-export const RUSH_HANDSHAKES = 48
+/** A rush is more than this many clients that are connecting, or have sent their first request within `RUSH_MS`. */
+export const RUSH_CLIENTS = 48
 export const RUSH_MS = 1_000
 export const MAX_DEFERRAL_MS = 10_000
 /** A deferred job causes further round trips, which should finish before the next batch. */
@@ -27,8 +27,10 @@ export class Intake {
   /** The oldest first. */
   readonly #handshakes = new Set<Job>()
   readonly #deferred: DeferredJob[] = []
-  /** When the latest handshakes started. */
-  readonly #startsAtMs: number[] = []
+  /** The clients that have sent no request yet. A busy client may need seconds for its side of the handshake. */
+  readonly #connecting = new Set<Job>()
+  /** When the latest clients left `#connecting`. */
+  readonly #connectedAtMs: number[] = []
   #isOpen = false
   #isPlanned = false
   #hasAccepted = false
@@ -54,11 +56,16 @@ export class Intake {
     this.#hasAccepted = true
   }
 
-  /** Returns a function that withdraws the job. */
+  /** Call the result when the client sends a request, or has gone. That also withdraws a waiting job. */
   addHandshake(job: Job): () => void {
     this.#handshakes.add(job)
+    this.#connecting.add(job)
     this.#plan()
-    return () => void this.#handshakes.delete(job)
+    return () => {
+      if (!this.#connecting.delete(job)) return
+      this.#handshakes.delete(job)
+      if (this.#connectedAtMs.push(this.#clock.nowMs()) > RUSH_CLIENTS + 1) this.#connectedAtMs.shift()
+    }
   }
 
   /** Runs the job after the present rush, or at once if there is none. */
@@ -69,7 +76,8 @@ export class Intake {
   }
 
   get #isRush(): boolean {
-    return this.#startsAtMs.length > RUSH_HANDSHAKES && this.#clock.nowMs() < this.#startsAtMs[0]! + RUSH_MS
+    const recent = this.#connectedAtMs.filter(atMs => this.#clock.nowMs() < atMs + RUSH_MS)
+    return this.#connecting.size + recent.length > RUSH_CLIENTS
   }
 
   #plan(): void {
@@ -92,7 +100,6 @@ export class Intake {
     batch.splice(BATCH_SIZE / 2, batch.length - BATCH_SIZE)
     for (const job of batch) {
       this.#handshakes.delete(job)
-      if (this.#startsAtMs.push(this.#clock.nowMs()) > RUSH_HANDSHAKES + 1) this.#startsAtMs.shift()
       job()
     }
     if (this.#handshakes.size > 0) this.#plan()

@@ -8,6 +8,7 @@ import { contextOf } from '../access/hub-key.ts'
 import type { HubSecret } from '../access/secrets.ts'
 import type { Health } from '../health/health-machine.ts'
 import { admit } from './admission.ts'
+import type { ClientProgress } from './hub-port.ts'
 
 const TICK_MS = 500
 /**
@@ -64,7 +65,7 @@ export class Tunnels {
         onNextTurn(() => tunnel.destroy(new Error('its secret is revoked')))
   }
 
-  accept(socket: Socket, onAdmitted: () => void): void {
+  accept(socket: Socket, progress: ClientProgress): void {
     const { logger, hasPeers, health, onStream } = this.#options
     // A client tries the other addresses of a name first only if the handshake fails.
     if (this.#access === undefined || health().state === 'away') return void socket.destroy()
@@ -83,9 +84,12 @@ export class Tunnels {
             return tunnel.end()
           }
           this.#admitted.set(tunnel, { grant: secret, whyFull, remote, silentTicks: 0 })
-          onAdmitted()
+          progress.onAdmitted()
         },
-        onStream: (service, stream) => onStream(service, stream, this.#admitted.get(tunnel)!),
+        onStream: (service, stream) => {
+          progress.onRequest()
+          onStream(service, stream, this.#admitted.get(tunnel)!)
+        },
         onClose: ({ message: reason }) => {
           const name = this.#admitted.get(tunnel)?.grant.name
           if (this.#admitted.delete(tunnel))

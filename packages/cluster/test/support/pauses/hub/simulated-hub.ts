@@ -223,7 +223,7 @@ export class SimulatedHub {
       },
     }))
     await network.listen({ host: this.name, port: Port.applications }, connection =>
-      tunnels.accept(socketOf(host, connection), () => {}),
+      tunnels.accept(socketOf(host, connection), { onAdmitted() {}, onRequest() {} }),
     )
     if (hasPeers) {
       const listener = { isServerDown: () => false, onQuorum: () => {} }
