@@ -8,6 +8,7 @@ import {
   MAX_ACCEPTING_TURNS,
   MAX_DEFERRAL_MS,
   RUSH_CLIENTS,
+  RUSH_JOBS,
   RUSH_MS,
 } from '../src/port/intake.ts'
 
@@ -48,8 +49,8 @@ test('intake - the listen backlog goes first, but cannot starve the handshakes',
 test('intake - defers only during a rush, and then works in batches', async () => {
   const { clock, ran, defer, arrive } = scene()
   arrive(RUSH_CLIENTS)
-  defer(1)
-  expect(ran.splice(0)).toEqual([0])
+  defer(RUSH_JOBS + 1)
+  expect(ran.splice(0)).toEqual(range(RUSH_JOBS + 1))
   arrive(1)
   defer(BATCH_SIZE + 1)
   await clock.advance(RUSH_MS - 1)
@@ -58,6 +59,13 @@ test('intake - defers only during a rush, and then works in batches', async () =
   expect(ran).toEqual(range(BATCH_SIZE))
   await clock.advance(DEFERRED_INTERVAL_MS)
   expect(ran).toEqual(range(BATCH_SIZE + 1))
+})
+
+test('intake - a few workers do not wait for a crowd of other clients', () => {
+  const { ran, defer, arrive } = scene()
+  arrive(RUSH_CLIENTS + 1)
+  defer(RUSH_JOBS + 1)
+  expect(ran).toEqual(range(RUSH_JOBS))
 })
 
 test('intake - a rush lasts for as long as its clients need for their handshakes', async () => {
@@ -69,27 +77,25 @@ test('intake - a rush lasts for as long as its clients need for their handshakes
     defer(1)
   }
   await clock.advance(RUSH_MS - 1)
-  expect(ran).toEqual([])
-  await clock.advance(1)
-  expect(ran).toHaveLength(BATCH_SIZE)
+  expect(ran).toHaveLength(RUSH_JOBS)
+  await clock.advance(1 + 2 * DEFERRED_INTERVAL_MS)
+  expect(ran).toHaveLength(requests.length)
 })
 
 test('intake - the further requests of a client are no rush', () => {
   const { intake, ran, defer } = scene()
   const request = intake.addHandshake(() => {})
   range(RUSH_CLIENTS + 1).forEach(request)
-  defer(1)
-  expect(ran).toEqual([0])
+  defer(RUSH_JOBS + 1)
+  expect(ran).toHaveLength(RUSH_JOBS + 1)
 })
 
-test('intake - an endless rush defers no job for ever', async () => {
-  const { clock, ran, defer, arrive } = scene()
-  arrive(RUSH_CLIENTS + 1)
-  defer(1)
-  let waitedMs = 0
-  for (; ran.length === 0; waitedMs += RUSH_MS / 2) {
-    arrive(RUSH_CLIENTS + 1)
-    await clock.advance(RUSH_MS / 2)
-  }
-  expect(waitedMs).toBe(MAX_DEFERRAL_MS)
+test('intake - an endless rush runs a batch per second, until the jobs have waited too long', async () => {
+  const { clock, intake, ran, defer } = scene()
+  range(RUSH_CLIENTS + 1).forEach(() => intake.addHandshake(() => {}))
+  defer(1_000)
+  await clock.advance(MAX_DEFERRAL_MS - 1)
+  expect(ran).toEqual(range(RUSH_JOBS + (MAX_DEFERRAL_MS / RUSH_MS - 1) * BATCH_SIZE))
+  await clock.advance((1_000 / BATCH_SIZE) * DEFERRED_INTERVAL_MS)
+  expect(ran).toEqual(range(1_000))
 })

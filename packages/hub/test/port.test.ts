@@ -10,7 +10,7 @@ import { TICK_MS } from '../../client/src/hub/liveness.ts'
 import { addSecret, newAccess, pinsOf } from '../src/access/access-record.ts'
 import { newSecret } from '../src/access/secrets.ts'
 import { MAX_CLIENT_HELLO_BYTES, MAX_STRANGERS, openPort } from '../src/port/hub-port.ts'
-import { Intake, RUSH_CLIENTS, RUSH_MS } from '../src/port/intake.ts'
+import { Intake, RUSH_CLIENTS, RUSH_JOBS, RUSH_MS } from '../src/port/intake.ts'
 import { MAX_QUEUED_BYTES, Tunnels } from '../src/port/tunnels.ts'
 
 /** A dialer uses the clocks of the process. They follow the returned clock until the test ends. */
@@ -239,15 +239,18 @@ test("hub's port - clients wait for the start, while probes get their answers", 
 
 test("hub's port - a client belongs to a rush until it sends a request", async () => {
   await using scene = await portScene()
-  const ran: string[] = []
+  const isThrottled = () => {
+    let ran = 0
+    for (let count = 0; count <= RUSH_JOBS; count++) scene.intake.defer(() => ran++)
+    return ran <= RUSH_JOBS
+  }
   for (let count = 0; count < RUSH_CLIENTS; count++) await scene.secure()
   await scene.application()
   await scene.clock.advance(RUSH_MS)
-  scene.intake.defer(() => ran.push('at the limit'))
+  expect(isThrottled()).toBe(false)
   await scene.secure()
   await scene.clock.advance(RUSH_MS)
-  scene.intake.defer(() => ran.push('above the limit'))
-  expect(ran).toEqual(['at the limit'])
+  expect(isThrottled()).toBe(true)
 })
 
 test.for([

@@ -10,6 +10,8 @@ export const MAX_ACCEPTING_TURNS = 256
 /** A rush is more than this many clients that are connecting, or have sent their first request within `RUSH_MS`. */
 export const RUSH_CLIENTS = 48
 export const RUSH_MS = 1_000
+/** A rush throttles deferrable jobs only above this many per `RUSH_MS`, so a few workers never wait for a crowd of other clients. */
+export const RUSH_JOBS = 16
 export const MAX_DEFERRAL_MS = 10_000
 /** A deferred job causes further round trips, which should finish before the next batch. */
 export const DEFERRED_INTERVAL_MS = 50
@@ -29,8 +31,8 @@ export class Intake {
   readonly #deferred: DeferredJob[] = []
   /** The clients that have sent no request yet. A busy client may need seconds for its side of the handshake. */
   readonly #connecting = new Set<Job>()
-  /** When the latest clients left `#connecting`. */
-  readonly #connectedAtMs: number[] = []
+  readonly #connected: RecentEvents
+  readonly #ranJobs: RecentEvents
   #isOpen = false
   #isPlanned = false
   #hasAccepted = false
@@ -39,6 +41,8 @@ export class Intake {
 
   constructor(clock: Clock) {
     this.#clock = clock
+    this.#connected = new RecentEvents(clock, RUSH_CLIENTS + 1)
+    this.#ranJobs = new RecentEvents(clock, RUSH_JOBS)
   }
 
   /** No job runs before this call. */
@@ -64,20 +68,24 @@ export class Intake {
     return () => {
       if (!this.#connecting.delete(job)) return
       this.#handshakes.delete(job)
-      if (this.#connectedAtMs.push(this.#clock.nowMs()) > RUSH_CLIENTS + 1) this.#connectedAtMs.shift()
+      this.#connected.add()
     }
   }
 
-  /** Runs the job after the present rush, or at once if there is none. */
+  /** Runs the job at once, unless a rush throttles it. */
   defer(job: Job): void {
-    const nowMs = this.#clock.nowMs()
-    if (this.#deferred.length === 0 && !this.#isRush) return job()
-    if (this.#deferred.push({ job, dueAtMs: nowMs + MAX_DEFERRAL_MS }) === 1) this.#planDeferred()
+    if (this.#deferred.length === 0 && !this.#isThrottled) return this.#run(job)
+    const dueAtMs = this.#clock.nowMs() + MAX_DEFERRAL_MS
+    if (this.#deferred.push({ job, dueAtMs }) === 1) this.#planDeferred()
   }
 
-  get #isRush(): boolean {
-    const recent = this.#connectedAtMs.filter(atMs => this.#clock.nowMs() < atMs + RUSH_MS)
-    return this.#connecting.size + recent.length > RUSH_CLIENTS
+  get #isThrottled(): boolean {
+    return this.#connecting.size + this.#connected.count > RUSH_CLIENTS && this.#ranJobs.count >= RUSH_JOBS
+  }
+
+  #run(job: Job): void {
+    this.#ranJobs.add()
+    job()
   }
 
   #plan(): void {
@@ -107,10 +115,32 @@ export class Intake {
 
   #planDeferred(): void {
     this.#timer = this.#clock.setTimer(DEFERRED_INTERVAL_MS, () => {
-      const isDue = ({ dueAtMs }: DeferredJob): boolean => !this.#isRush || this.#clock.nowMs() >= dueAtMs
+      const isDue = ({ dueAtMs }: DeferredJob): boolean =>
+        !this.#isThrottled || this.#clock.nowMs() >= dueAtMs
       const batch = this.#deferred.splice(0, this.#deferred.slice(0, BATCH_SIZE).filter(isDue).length)
       if (this.#deferred.length > 0) this.#planDeferred()
-      for (const { job } of batch) job()
+      for (const { job } of batch) this.#run(job)
     })
+  }
+}
+
+/** Counts the events of the last `RUSH_MS`, up to a maximum. */
+class RecentEvents {
+  readonly #clock: Clock
+  readonly #maxCount: number
+  readonly #timesMs: number[] = []
+
+  constructor(clock: Clock, maxCount: number) {
+    this.#clock = clock
+    this.#maxCount = maxCount
+  }
+
+  get count(): number {
+    const sinceMs = this.#clock.nowMs() - RUSH_MS
+    return this.#timesMs.filter(atMs => atMs > sinceMs).length
+  }
+
+  add(): void {
+    if (this.#timesMs.push(this.#clock.nowMs()) > this.#maxCount) this.#timesMs.shift()
   }
 }
