@@ -177,7 +177,11 @@ export class WorkerLinks {
   unreachable(): UnreachableWorker[] {
     return [...this.#peers]
       .filter(([workerId, peer]) => this.#isListed(workerId, peer))
-      .map(([workerId, peer]) => ({ workerId, endpoint: peer.endpoint, reason: reasonOf(peer) }))
+      .map(([workerId, peer]) => ({
+        workerId,
+        endpoint: peer.endpoint,
+        reason: this.#reasonOf(workerId, peer),
+      }))
   }
 
   isGone(workerId: string): boolean {
@@ -323,10 +327,12 @@ export class WorkerLinks {
   #isListed(workerId: string, peer: WorkerPeer): boolean {
     return peer.state === 'unreachable' || this.#options.leases?.holders.isSilent(workerId) === true
   }
-}
 
-function reasonOf({ failure, endpoint, state, hasLinked }: WorkerPeer): string {
-  if (state === 'open') return 'it has gone silent'
-  if (endpoint.port !== 0) return failure ?? 'it does not answer'
-  return hasLinked ? 'its connection has ended' : 'it has not connected to this leader'
+  #reasonOf(workerId: string, { failure, endpoint, state, hasLinked, unlinkedAtMs }: WorkerPeer): string {
+    if (state === 'open') return 'it has gone silent'
+    if (endpoint.port !== 0) return failure ?? 'it does not answer'
+    const heardAtMs = this.#options.leases?.holders.heardAtMsOf(workerId) ?? -Infinity
+    if (heardAtMs > unlinkedAtMs) return 'it has started to reconnect, and has renewed its lease'
+    return hasLinked ? 'its connection has ended' : 'it has not connected to this leader'
+  }
 }

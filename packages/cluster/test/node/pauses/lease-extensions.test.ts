@@ -75,6 +75,15 @@ describe('lease extensions', () => {
       expect((await cluster.status()).workers).toHaveLength(2)
     }))
 
+  test('show in the status, so that nobody declares the worker dead', () =>
+    extending(async ({ cluster }) => {
+      const { workers } = await cluster.status()
+      expect(workers.flatMap(({ unreachable }) => unreachable ?? []).sort()).toEqual([
+        expect.stringContaining('it has not connected to this leader'),
+        expect.stringContaining('it has started to reconnect, and has renewed its lease'),
+      ])
+    }))
+
   test('outlast a second crash', () =>
     extending(async ({ world, told }) => {
       await crashIntoCrowd(world)
