@@ -1,6 +1,7 @@
 // Conclave with copies of an application that call `queue.work`. All of them work, and one leads unless a hub does.
 
 import { fileURLToPath } from 'node:url'
+import { isHubUrl } from '@conclave/client'
 import { ApacheEnsemble, EmbeddedServerProcess, findZooKeeper, TestProcess } from '@conclave/testing'
 import { buildRelease, THIS_BUILD, type Build } from '../../cluster/builds.ts'
 import { JAVA_OPTIONS } from '../../server/contenders.ts'
@@ -101,11 +102,12 @@ async function deploy(
     copies.push(new TestProcess(process.execPath, [...execArgv, program, client.href, servers.connectString]))
     await copies[i]!.line(line => line === 'ready' || undefined)
   }
-  const [leader, ...workers] = copies.map(({ pid }) => pid)
+  const workers = copies.map(({ pid }) => pid)
+  const leader = workers.splice(0, isHubUrl(servers.connectString) ? 0 : 1)
   return {
     client,
     address: servers.connectString,
-    pids: () => Promise.resolve({ server: pids, leader: [leader!], workers }),
+    pids: () => Promise.resolve({ server: pids, leader, workers }),
     async [Symbol.asyncDispose]() {
       await Promise.all(copies.map(copy => copy.terminate()))
       await servers[Symbol.asyncDispose]()
