@@ -1,6 +1,8 @@
 // Runs one benchmark: `npm run bench -- NAME [ARGUMENTS]`. docs/performance.md says what each measures.
 
 import { spawnSync } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import { missingNeedsOf, provideNeeds } from './needs.mjs'
 import { root } from './workspaces.mjs'
 
@@ -39,7 +41,7 @@ const WITH_APACHE_ZOOKEEPER = [
 /** These names install the systems that a benchmark compares. */
 const PEERS = {
   'client:peers': [installIn('bench/client/peers')],
-  'cluster:peers': [installIn('bench/cluster/peers'), ['scripts/unpack-job-peers.sh', '.cache/job-peers']],
+  'cluster:peers': [installIn('bench/cluster/peers'), ...unpacking('job-peers')],
 }
 
 const [name = '', ...args] = process.argv.slice(2)
@@ -64,4 +66,10 @@ function run([command, ...words]) {
 
 function installIn(folder) {
   return ['npm', 'install', '--prefix', folder, '--no-save', '--no-package-lock']
+}
+
+/** Another benchmark may have unpacked the same packages. */
+function unpacking(peers) {
+  const folder = join(root, '.cache', peers)
+  return existsSync(folder) ? [] : [[`scripts/unpack-${peers}.sh`, folder]]
 }
