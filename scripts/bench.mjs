@@ -9,6 +9,7 @@ import { root } from './workspaces.mjs'
 /** The program of each benchmark, below `bench/dist`. */
 const PROGRAMS = {
   calls: 'cluster/calls',
+  chart: 'chart/main',
   client: 'client/main',
   cluster: 'cluster/main',
   failover: 'failover',
