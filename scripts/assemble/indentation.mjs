@@ -6,6 +6,7 @@ import { transform } from 'esbuild'
 const LINE_START = /^ +(?:\w+|[!-[\]-~])/gm
 /** The bundler names the source of each part, but an installation has no such file. */
 const SOURCE_NOTE = /^\/\/ packages\/\S+\.js$/gm
+const PROGRAM = /\/dist\/(program\/|bundle-task-thread\.js$)/
 
 export async function withTabs(code) {
   // Without white space, only the lines inside template literals are still indented. Their spaces are text.
@@ -19,7 +20,7 @@ export async function withTabs(code) {
 /** Removes the white space of the programs that Conclave starts, which users never step into. Stack traces keep their names. */
 export async function compactPrograms(files) {
   for (const [path, code] of files) {
-    if (!path.includes('/dist/program/')) continue
+    if (!PROGRAM.test(path)) continue
     files.set(path, (await transform(code, { minifyWhitespace: true, lineLimit: 200 })).code)
   }
 }
