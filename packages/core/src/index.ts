@@ -37,6 +37,7 @@ export {
   type TokenScope,
 } from './platform/access/token-file.ts'
 export * from './platform/agent/agent-link.ts'
+export type * from './platform/agent/agent-messages.ts'
 export * from './platform/agent/process-family.ts'
 export * from './platform/agent/process-groups.ts'
 export { membersOfGroup } from './platform/agent/process-list.ts'

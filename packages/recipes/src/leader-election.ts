@@ -1,5 +1,5 @@
 import { checkDuration, type Data, type ZooKeeper } from '@conclave/client'
-import { checkOptions, orAborted, sendToAgent, UsageError, type OptionNames } from '@conclave/core'
+import { checkOptions, orAborted, reportToAgent, UsageError, type OptionNames } from '@conclave/core'
 import { candidateName, electionRule, isInternalElection, type CandidateProcess } from './election-rule.ts'
 import { expel } from './expel.ts'
 import { handOver } from './hand-over.ts'
@@ -137,7 +137,7 @@ export class LeaderElection {
     checkOptions('campaign', options, WAIT_OPTIONS)
     const contender = new Contender(this.#zk, this.#queue)
     const lease = await contender.acquire(options)
-    if (!isInternalElection(this.#path)) reportToAgent(this.#path, lease)
+    if (!isInternalElection(this.#path)) reportLead(this.#path, lease)
     return Object.assign(lease, {
       handOver: (to: string, limits: WaitOptions = {}) =>
         handOver(this.#zk, { contender, lease }, to, limits),
@@ -215,8 +215,8 @@ export class LeaderElection {
 }
 
 /** A rolling restart replaces the leading copy last, so that the leader changes only once. */
-function reportToAgent(election: string, { signal }: Lease): void {
-  const report = (): void => sendToAgent({ type: 'leading', election, isLeading: !signal.aborted })
+function reportLead(election: string, { signal }: Lease): void {
+  const report = (): void => reportToAgent({ type: 'leading', election, isLeading: !signal.aborted })
   report()
   signal.addEventListener('abort', report)
 }

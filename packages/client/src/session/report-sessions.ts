@@ -4,8 +4,8 @@ import {
   nodePlatform,
   ownIdentity,
   pidScope,
-  sendToAgent,
-  type Endpoint,
+  reportToAgent,
+  type SessionReport,
   type TlsOptions,
 } from '@conclave/core'
 import type { ConnectOptions } from '../options.ts'
@@ -13,26 +13,13 @@ import type { ConnectTarget } from './host-provider.ts'
 import type { Session } from './session.ts'
 
 /** All that an agent needs to end a session after the death of its process. @internal */
-export interface OpenedSession {
-  readonly type: 'opened'
-  /** `0x` and hexadecimal digits. */
-  readonly sessionId: string
-  /** Hexadecimal. */
-  readonly sessionPassword: string
-  readonly process: { readonly pidScope: string; readonly pid: number; readonly start: string | undefined }
-  /** Absent if the client has a network of its own, whose addresses mean nothing to others. */
-  readonly servers?: {
-    readonly endpoint: Endpoint
-    readonly connect: string | undefined
-    readonly options: Pick<ConnectOptions, 'auth' | 'sasl' | 'tls' | 'sessionTimeoutMs'>
-  }
-}
+export type OpenedSession = SessionReport<Pick<ConnectOptions, 'auth' | 'sasl' | 'tls' | 'sessionTimeoutMs'>>
 
 /** Tells the agent of this process, if there is one, about each session that the client opens. */
 export function reportSessions(session: Session, target: ConnectTarget, options: ConnectOptions): void {
   if (agentVariable(AGENT_LINK_VARIABLE) === undefined) return
   // This also opens the link before there is a session.
-  sendToAgent({ type: 'mayBlock', forMs: options.maxStallMs ?? 0 })
+  reportToAgent({ type: 'mayBlock', forMs: options.maxStallMs ?? 0 })
   const { pid, incarnation } = ownIdentity()
   const process = { pidScope: pidScope() ?? '', pid, start: incarnation }
   const hasRealNetwork = (options.platform?.network ?? nodePlatform.network) === nodePlatform.network
@@ -40,7 +27,7 @@ export function reportSessions(session: Session, target: ConnectTarget, options:
   session.events.on('state', change => {
     // After `detach`, another process may continue the session.
     if (reported !== undefined && (change.state === 'lost' || change.state === 'closed'))
-      sendToAgent({ type: 'released', sessionId: reported })
+      reportToAgent({ type: 'released', sessionId: reported })
     const { endpoint, machine } = session
     if (change.state !== 'connected' || endpoint === undefined || machine.session === undefined) return
     // The process that has opened this session may live on.
@@ -57,7 +44,7 @@ export function reportSessions(session: Session, target: ConnectTarget, options:
       },
     }
     // Servers may give a session another password with each connection.
-    sendToAgent<OpenedSession>({
+    reportToAgent({
       type: 'opened',
       sessionId: reported,
       sessionPassword: Buffer.from(machine.session.sessionPassword).toString('hex'),

@@ -1,5 +1,5 @@
 import type { SessionCredentials } from '@conclave/client'
-import { ALIVE_MS, nodeClock, sendToAgent } from '@conclave/core'
+import { ALIVE_MS, nodeClock, reportToAgent } from '@conclave/core'
 import { shareSession } from '../base/members/member-process.ts'
 import { AGENT_ENVIRONMENT_VARIABLE, wrapAgentMessage, type AgentMessage } from './agent-messages.ts'
 
@@ -38,7 +38,7 @@ export function agentChannel(): AgentChannel | undefined {
 
 /** Uses the channel of a module, which agents of all releases read, and otherwise the link of the copy. @internal */
 export function tellAgent(message: AgentMessage): void {
-  if (agentChannel() === undefined) sendToAgent(message)
+  if (agentChannel() === undefined) reportToAgent(message)
   else void send(message)
 }
 

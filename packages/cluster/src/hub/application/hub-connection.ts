@@ -1,8 +1,8 @@
 // An application with the URL of a hub has a `HubConnection`: a ZooKeeper client for its recipes, a `Seat`, and `HubRequests`.
 // `HubCluster` offers the cluster on top of it. Its queues are the ordinary client on a `HubRoute`.
 
-import { closedClusterError, hubOf, ZooKeeper, type HubDialer, type OpenedSession } from '@conclave/client'
-import { AGENT_LINK_VARIABLE, agentVariable, deferred, orAborted, sendToAgent } from '@conclave/core'
+import { closedClusterError, hubOf, ZooKeeper, type HubDialer } from '@conclave/client'
+import { AGENT_LINK_VARIABLE, agentVariable, deferred, orAborted, reportToAgent } from '@conclave/core'
 import { limited } from '@conclave/recipes'
 import type { ResolvedConnection } from '../../connect/options.ts'
 import { ownHostProcess } from '../../base/death/local-witness.ts'
@@ -60,7 +60,7 @@ export class HubConnection {
   #tellAgent(): void {
     const process = agentVariable(AGENT_LINK_VARIABLE) === undefined ? undefined : ownHostProcess()
     if (process === undefined) return
-    sendToAgent<OpenedSession>({
+    reportToAgent({
       type: 'opened',
       ...this.seat.seated!.session,
       process: { ...process, start: process.start },

@@ -1,5 +1,5 @@
 import {
-  sendToAgent,
+  reportToAgent,
   ClosedError,
   ConclaveError,
   messageOf,
@@ -116,7 +116,7 @@ export class HandlerWorker implements QueueWorker {
       slots: this.#slots,
       handlers: { names: handlers.names, host: { port, memory } },
     }
-    sendToAgent({ type: 'mayBlock', forMs: Math.min(maxBlockedMs, Number.MAX_SAFE_INTEGER) })
+    reportToAgent({ type: 'mayBlock', forMs: Math.min(maxBlockedMs, Number.MAX_SAFE_INTEGER) })
     const claim = await node.call('open', [spec, maxBlockedMs], [port])
     const host = new AttemptHost({
       ...{ workerId: this.id, isShared: true, memory, valuesFolder, middleware, resources },

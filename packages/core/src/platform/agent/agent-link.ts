@@ -1,21 +1,29 @@
-// Any thread of any process of a copy can report to its agent, even behind wrappers such as `npm start`. The link is a
+// Any thread of any process of a replica can report to its agent, even behind wrappers such as `npm start`. The link is a
 // loopback port, which needs no folder that a deployment could remove. Other users can reach such a port, or take it over
-// after the agent's death. So each line is encrypted with a key that only the copy's environment contains.
+// after the agent's death. So each line is encrypted with a key that only the replica's environment contains.
 
 import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto'
 import { connect, createServer, type Socket } from 'node:net'
 import { createInterface } from 'node:readline'
 import { isMainThread } from 'node:worker_threads'
+import { deferred, type Deferred } from '../../deferred.ts'
 import { isRecord } from '../../json.ts'
 import { nodeClock } from '../node-clock.ts'
 import { startListening } from '../node-listener.ts'
 import { exitCodeOf } from '../stop-signal.ts'
+import type { AgentNotice, AgentVerdict, ReplicaReport } from './agent-messages.ts'
 
 /** Contains the port and the key of the link. @internal */
 export const AGENT_LINK_VARIABLE = 'CONCLAVE_AGENT_LINK'
 
-/** The interval of a copy's heartbeats. @internal */
+/** Announces that the agent sends verdicts. It is a separate variable, because old replicas parse the link's strictly. @internal */
+export const AGENT_VERDICTS_VARIABLE = 'CONCLAVE_AGENT_VERDICTS'
+
+/** The interval of a replica's heartbeats. @internal */
 export const ALIVE_MS = 2_000
+
+/** An agent answers at once, unless it is frozen or an old agent has inherited the variable. */
+const FIRST_VERDICT_TIMEOUT_MS = 3_000
 
 const HOST = '127.0.0.1'
 const CIPHER = 'aes-256-gcm'
@@ -32,32 +40,75 @@ export function agentVariable(name: `CONCLAVE_${string}`): string | undefined {
   return process.env[AGENT_LINK_VARIABLE] === undefined ? undefined : process.env[name] || undefined
 }
 
-let send: ((message: object) => void) | undefined
+let link: ((message: object) => void) | undefined
+const verdictListeners = new Set<(verdict: AgentVerdict | undefined) => void>()
 
 /** Sends JSON with buffers. Does nothing if no agent has started this process or an ancestor. @internal */
 export function sendToAgent<Message extends { readonly type: string }>(message: Message): void {
-  send ??= openLink()
-  send?.(message)
+  link ??= openLink()
+  link?.(message)
 }
 
-function openLink(): typeof send {
-  const [, port, key] = /^(\d+):([\da-f]{64})$/.exec(process.env[AGENT_LINK_VARIABLE] ?? '') ?? []
-  if (key === undefined) return undefined
-  // Without the link, the sessions of this process end by their timeout.
-  const socket = connect({ host: HOST, port: Number(port), noDelay: true }).on('error', () => {})
+/** `sendToAgent` for the messages that agents know. @internal */
+export const reportToAgent: (report: ReplicaReport) => void = sendToAgent
+
+let verdict: AgentVerdict | undefined
+let firstVerdict: Deferred<void> | undefined
+
+/** Returns `undefined` without an agent, under an agent up to 0.7.0, and before `awaitAgentVerdict` has resolved. @internal */
+export function agentVerdict(): AgentVerdict | undefined {
+  return verdict
+}
+
+/** Resolves when `agentVerdict` is current, or the agent has not answered in time. @internal */
+export async function awaitAgentVerdict(): Promise<void> {
+  if (agentVariable(AGENT_VERDICTS_VARIABLE) === undefined) return
+  if (firstVerdict === undefined) {
+    firstVerdict = deferred()
+    const timer = nodeClock.setTimer(FIRST_VERDICT_TIMEOUT_MS, firstVerdict.resolve)
+    void firstVerdict.promise.then(() => timer.cancel())
+    reportToAgent({ type: 'subscribe' })
+  }
+  await firstVerdict.promise
+}
+
+/** Calls the listener after each change of `agentVerdict`. Returns a function that removes the listener. @internal */
+export function onAgentVerdict(listener: (verdict: AgentVerdict | undefined) => void): () => void {
+  verdictListeners.add(listener)
+  void awaitAgentVerdict()
+  return () => void verdictListeners.delete(listener)
+}
+
+function setVerdict(next: AgentVerdict | undefined): void {
+  verdict = next
+  firstVerdict?.resolve()
+  for (const listener of [...verdictListeners]) listener(next)
+}
+
+function openLink(): typeof link {
+  const [, port, hexKey] = /^(\d+):([\da-f]{64})$/.exec(process.env[AGENT_LINK_VARIABLE] ?? '') ?? []
+  if (hexKey === undefined) return undefined
+  const key = Buffer.from(hexKey, 'hex')
+  // Without the link, the sessions of this process end by their timeout, and the process judges its health alone.
+  const socket = connect({ host: HOST, port: Number(port), noDelay: true })
+    .on('error', () => {})
+    .on('close', () => setVerdict(undefined))
   socket.unref()
   const write = (message: object): void => {
-    if (socket.writable) socket.write(`${encrypt(message, Buffer.from(key, 'hex'))}\n`)
+    if (socket.writable) socket.write(`${encrypt(message, key)}\n`)
   }
   const showLife = (): void => {
     write({ type: 'alive' })
     if (socket.writable) nodeClock.setTimer(ALIVE_MS, showLife, { unref: true })
   }
-  if (!isMainThread) return write
-  showLife()
+  if (isMainThread) showLife()
   createInterface({ input: socket })
     .on('error', () => {})
-    .on('line', line => typeOf(decrypt(line, Buffer.from(key, 'hex'))) === 'stop' && actOnSigterm())
+    .on('line', line => {
+      const notice = decrypt(line, key) as AgentNotice | undefined
+      if (notice?.type === 'stop') actOnSigterm()
+      if (notice?.type === 'verdict') setVerdict(notice.verdict)
+    })
   return write
 }
 
@@ -70,7 +121,7 @@ function typeOf(message: unknown): unknown {
   return isRecord(message) ? message['type'] : undefined
 }
 
-/** The agent's end of the links of one copy. @internal */
+/** The agent's end of the links of one replica. @internal */
 export interface AgentLinks {
   /** The value for `AGENT_LINK_VARIABLE`. */
   readonly address: string
@@ -79,6 +130,8 @@ export interface AgentLinks {
    * Returns `false` if no process has a link.
    */
   askToEnd(): boolean
+  /** Sends the verdict to each thread that has subscribed, and to later subscribers. */
+  publish(verdict: AgentVerdict): void
   /** Waits up to `patienceMs` for the last messages of processes that have ended. */
   close(patienceMs: number): Promise<void>
 }
@@ -96,7 +149,10 @@ export async function acceptAgentLinks(handler: AgentLinkHandler): Promise<Agent
   const strangers = new Set<Socket>()
   /** The links of main threads, which alone send heartbeats. */
   const processes = new Set<Socket>()
+  const subscribers = new Set<Socket>()
   let asked: Socket | undefined
+  let published: AgentVerdict | undefined
+  const notify = (socket: Socket, notice: AgentNotice): void => void socket.write(`${encrypt(notice, key)}\n`)
   const server = createServer(socket => {
     sockets.add(socket)
     if (strangers.add(socket).size > MAX_STRANGERS) {
@@ -110,6 +166,7 @@ export async function acceptAgentLinks(handler: AgentLinkHandler): Promise<Agent
         sockets.delete(socket)
         strangers.delete(socket)
         processes.delete(socket)
+        subscribers.delete(socket)
         handler.onClose(socket)
       })
     socket.setEncoding('latin1').on('data', (text: string) => {
@@ -120,6 +177,10 @@ export async function acceptAgentLinks(handler: AgentLinkHandler): Promise<Agent
         if (message === undefined) return void socket.destroy()
         strangers.delete(socket)
         if (typeOf(message) === 'alive') processes.add(socket)
+        if (typeOf(message) === 'subscribe') {
+          subscribers.add(socket)
+          if (published !== undefined) notify(socket, { type: 'verdict', verdict: published })
+        }
         handler.onMessage(message, socket)
       }
       if (rest.length > (strangers.has(socket) ? MAX_FIRST_LINE_CHARS : MAX_LINE_CHARS)) socket.destroy()
@@ -130,9 +191,13 @@ export async function acceptAgentLinks(handler: AgentLinkHandler): Promise<Agent
     address: `${listener.endpoint.port}:${key.toString('hex')}`,
     askToEnd() {
       const [oldest] = processes
-      if (oldest !== asked) oldest?.write(`${encrypt({ type: 'stop' }, key)}\n`)
+      if (oldest !== asked && oldest !== undefined) notify(oldest, { type: 'stop' })
       asked = oldest
       return oldest !== undefined
+    },
+    publish(next) {
+      published = next
+      for (const socket of subscribers) notify(socket, { type: 'verdict', verdict: next })
     },
     async close(patienceMs) {
       const timer = nodeClock.setTimer(patienceMs, () => sockets.forEach(socket => socket.destroy()))

@@ -1,0 +1,84 @@
+// All messages between an agent and its replicas, as JSON. Both sides ignore unknown types, so releases can be mixed.
+
+import type { Endpoint } from '../../network.ts'
+
+/** All that an agent needs to end a session after the death of its process. @internal */
+export interface SessionReport<Options = object> {
+  readonly type: 'opened'
+  /** `0x` and hexadecimal digits. */
+  readonly sessionId: string
+  /** Hexadecimal. */
+  readonly sessionPassword: string
+  readonly process: { readonly pidScope: string; readonly pid: number; readonly start: string | undefined }
+  /** Absent if the client has a network of its own, whose addresses mean nothing to others. */
+  readonly servers?: {
+    readonly endpoint: Endpoint
+    readonly connect: string | undefined
+    readonly options: Options
+  }
+}
+
+/** The state of one service instance that a replica has registered. @internal */
+export interface InstanceReport {
+  readonly type: 'instance'
+  /** The instance's znode. */
+  readonly path: string
+  readonly serviceName: string
+  readonly port: number | null
+  /** `waiting`: the instance passes its own check, but is not listed as ready yet. `left`: it has unregistered. */
+  readonly state: 'waiting' | 'listed' | 'failing' | 'left'
+}
+
+/** What a replica tells its agent, over its link or over the IPC channel of a module. @internal */
+export type ReplicaReport =
+  /** The agent closes this session when the process dies. The node sends this message again for each new session. */
+  | { readonly type: 'session'; readonly sessionId: string; readonly sessionPassword: string }
+  | SessionReport
+  /** The session has ended, or belongs to another process now. */
+  | { readonly type: 'released'; readonly sessionId: string }
+  /** A node starts. The replica is not up before the node has reported its role. */
+  | { readonly type: 'joining'; readonly cluster: string }
+  | {
+      readonly type: 'role'
+      readonly nodeId: string
+      readonly role: 'leader' | 'worker'
+      /** In decimal. Set only for a leader. */
+      readonly fencingToken?: string | undefined
+    }
+  /** The result of the node's own checks. With `needsRestart`, the node cannot load its code, and asks to be replaced. */
+  | { readonly type: 'health'; readonly problem: string | undefined; readonly needsRestart?: boolean }
+  /** The replica is listed as an instance of a service. */
+  | { readonly type: 'registered' }
+  | InstanceReport
+  /** The sender has gained or lost the lead in the user's election at this path. */
+  | { readonly type: 'leading'; readonly election: string; readonly isLeading: boolean }
+  /** The program expects its event loop to be blocked for up to this time. */
+  | { readonly type: 'mayBlock'; readonly forMs: number }
+  /** The sender's event loop is running. Sent every `ALIVE_MS`. */
+  | { readonly type: 'alive' }
+  /** The node can never work as it was started. It exits with code 2 right after this message. */
+  | { readonly type: 'unusable'; readonly message: string }
+  /** The sender asks for the present verdict, and for each later one. */
+  | { readonly type: 'subscribe' }
+
+/** The one state of a replica. docs/architecture/supervisor.md defines each value. @internal */
+export type ReplicaState = 'starting' | 'trial' | 'ready' | 'unready' | 'draining' | 'exited'
+
+/** What an agent knows about a replica. @internal */
+export interface AgentVerdict {
+  readonly state: ReplicaState
+  /**
+   * `false` while the agent's check has not passed or fails, while the replica's port refuses connections, and while the replica
+   * drains. The replica's own reports have no effect on this field, so a failing service does not delist another.
+   */
+  readonly isVouched: boolean
+  /** The stable port has more than half of its limit of pending requests at this replica. */
+  readonly isCrowded: boolean
+  /** Absent if the agent runs no check. */
+  readonly checkIntervalMs?: number | undefined
+}
+
+/** What an agent tells a replica. @internal */
+export type AgentNotice =
+  /** Stands in for SIGTERM on Windows. */
+  { readonly type: 'stop' } | { readonly type: 'verdict'; readonly verdict: AgentVerdict }
