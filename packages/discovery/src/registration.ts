@@ -1,9 +1,14 @@
 import { ClientClosedError, shutdownOf, type ZooKeeper } from '@conclave/client'
 import {
-  sendToAgent,
+  agentVerdict,
+  awaitAgentVerdict,
   checkOptions,
+  codeOf,
   Lifecycle,
+  onAgentVerdict,
   orAborted,
+  reportToAgent,
+  type InstanceReport,
   TypedEmitter,
   type OptionNames,
 } from '@conclave/core'
@@ -20,6 +25,7 @@ import {
 import { announceDeparture } from './departures.ts'
 import { HealthMonitor, type Health, type HealthOptions } from './health/health-monitor.ts'
 import { leaveOnClose, type RegisterOptions } from './leave-on-close.ts'
+import { ReadyPeers } from './ready-peers.ts'
 import {
   encodeInstance,
   isInMaintenance,
@@ -51,7 +57,7 @@ export async function untilFollowed(registration: Registration): Promise<void> {
 
 /**
  * Keeps an instance registered until `unregister` or the client's `close`, also in new sessions. With health checks, the instance is
- * listed only while it is healthy.
+ * listed only while it is healthy. While its agent's check does not pass, it is listed only if no other instance is ready.
  */
 export class Registration<Payload = unknown> {
   readonly #zk: ZooKeeper
@@ -67,11 +73,19 @@ export class Registration<Payload = unknown> {
   /** The znode, while the instance is listed. */
   #node: PersistentNode | undefined
   readonly #failingPath: string | undefined
-  /** The znode, while the instance fails its checks. */
+  /** The znode, while the instance is not listed. */
   #standIn: PersistentNode | undefined
   /** Resolves when the znode of an earlier listing is gone. */
   #removal: Promise<void> = Promise.resolve()
+  /** Set while the instance is healthy, but may be listed only as a fallback. */
+  #peers: ReadyPeers | undefined
+  /** The znode that the server has confirmed last. */
+  #listed: PersistentNode | undefined
+  #reported: InstanceReport['state'] | undefined
+  #departure: Promise<void> | undefined
   #cancelLeaveOnClose = (): void => {}
+  #offVerdict = (): void => {}
+  #hasStarted = false
 
   /** Use `ServiceRegistry.register` instead. */
   constructor(zk: ZooKeeper, path: string, options: Registered<Payload>)
@@ -107,8 +121,8 @@ export class Registration<Payload = unknown> {
   }
 
   /**
-   * Resolves when the instance is listed, or when its first health check has failed. Rejects when the server
-   * refuses the instance.
+   * Resolves when the instance is listed, when its first health check has failed, or when its listing waits for the check of
+   * its agent. Rejects when the server refuses the instance.
    */
   async start(options: RegisterOptions = {}): Promise<void> {
     checkOptions('register', options, OPTIONS)
@@ -123,10 +137,12 @@ export class Registration<Payload = unknown> {
         limitsOf(options),
         async signal => {
           if (this.#monitor !== undefined) await orAborted(this.#monitor.start(), signal)
-          // The next check may end before a slow server answers.
-          for (let wasHealthy: boolean | undefined; wasHealthy !== this.health.isHealthy;) {
-            wasHealthy = this.health.isHealthy
+          if (this.#hasProviders) await orAborted(awaitAgentVerdict(), signal)
+          // The next check or verdict may come before a slow server answers.
+          for (let followed: string | undefined; followed !== this.#circumstances;) {
+            followed = this.#circumstances
             await this.#follow({ signal })
+            if (this.#peers !== undefined) await orAborted(this.#peers.known, signal)
           }
         },
       )
@@ -135,6 +151,9 @@ export class Registration<Payload = unknown> {
       await awaitBriefly(zk, this.unregister()).catch(() => {})
       throw error
     }
+    this.#hasStarted = true
+    if (this.#hasProviders && this.#lifecycle.state === 'started')
+      this.#offVerdict = onAgentVerdict(() => this.#followAgent())
     let { isHealthy } = this.health
     this.#monitor?.on('checked', health => {
       if (this.#zk.state === 'closed') return void this.unregister()
@@ -143,6 +162,22 @@ export class Registration<Payload = unknown> {
       followings.set(this, following)
       if (health.isHealthy !== isHealthy) this.#events.emit('health', { ...health })
       isHealthy = health.isHealthy
+    })
+  }
+
+  /** Everything that decides about the listing. */
+  get #circumstances(): string {
+    return [this.health.isHealthy, this.#isFallback, this.#peers?.exist].join()
+  }
+
+  #followAgent(): void {
+    if (!this.#hasStarted || this.#zk.state === 'closed') return
+    this.#follow().catch((error: unknown) => {
+      if (this.#lifecycle.state === 'started' && this.#zk.state !== 'closed')
+        shutdownOf(this.#zk).warn('the server refuses to list an instance', {
+          path: this.#path,
+          code: codeOf(error),
+        })
     })
   }
 
@@ -183,10 +218,14 @@ export class Registration<Payload = unknown> {
 
   async #leave(): Promise<void> {
     this.#monitor?.close()
-    if (!this.#hasProviders) return this.#follow()
-    const announcing = announceDeparture(this.#zk, parentPath(this.#path), this.#instance)
-    if (this.#zk.state === 'connected') await announcing
+    this.#offVerdict()
+    if (this.#hasProviders) await this.#announceDeparture()
     return this.#follow()
+  }
+
+  async #announceDeparture(): Promise<void> {
+    this.#departure ??= announceDeparture(this.#zk, parentPath(this.#path), this.#instance)
+    if (this.#zk.state === 'connected') await this.#departure
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -194,31 +233,77 @@ export class Registration<Payload = unknown> {
   }
 
   get #data(): string {
-    return encodeInstance(this.#instance, { isInMaintenance: this.#isInMaintenance, format: this.#format })
+    const instance: ServiceInstance = this.#isFallback
+      ? { ...this.#instance, isFallback: true }
+      : this.#instance
+    return encodeInstance(instance, { isInMaintenance: this.#isInMaintenance, format: this.#format })
+  }
+
+  get #isFallback(): boolean {
+    return this.#hasProviders && agentVerdict()?.isVouched === false
+  }
+
+  get #isHealthy(): boolean {
+    return this.#lifecycle.state === 'started' && this.health.isHealthy
+  }
+
+  /** A fallback stays as it is until it knows the other instances. */
+  get #isWanted(): boolean {
+    return this.#isHealthy && (this.#peers === undefined || !(this.#peers.exist ?? this.#node === undefined))
   }
 
   async #follow(options: WaitOptions = {}): Promise<void> {
+    this.#followVerdict()
+    this.#report()
     // Only maintenance needs the stand-in, so neither a refusal nor a missing server may hold up the registration.
     const standIn = this.#followWithStandIn(options).catch(() => {})
     await this.#followWithListing(options)
     if (this.#zk.state === 'connected') await standIn
   }
 
+  #followVerdict(): void {
+    const node = this.#node
+    const marking = node !== undefined && node.data !== this.#data ? node.setData(this.#data) : undefined
+    const marked = Promise.resolve(marking).catch(() => {})
+    if (this.#isHealthy && this.#isFallback) {
+      // Providers abandon their requests to an instance that vanishes without notice.
+      const announced = agentVerdict()?.state === 'draining' ? this.#announceDeparture() : undefined
+      this.#peers ??= new ReadyPeers(this.#zk, this.#path, Promise.all([marked, announced]), () =>
+        this.#followAgent(),
+      )
+    } else {
+      this.#peers?.close()
+      this.#peers = undefined
+    }
+  }
+
+  /** The agent's port avoids a failing instance, and a restart keeps the old replica until clients can find this one. */
+  #report(): void {
+    if (!this.#hasProviders) return
+    const { serviceName, port, sslPort } = this.#instance
+    let state: InstanceReport['state'] = 'waiting'
+    if (this.#lifecycle.state !== 'started') state = 'left'
+    else if (!this.health.isHealthy || this.health.problem !== undefined) state = 'failing'
+    else if (this.#node !== undefined && this.#node === this.#listed && !this.#isFallback) state = 'listed'
+    if (state !== this.#reported)
+      reportToAgent({ type: 'instance', path: this.#path, serviceName, port: port ?? sslPort, state })
+    this.#reported = state
+  }
+
   async #followWithStandIn(options: WaitOptions): Promise<void> {
     const present = this.#standIn
-    if (this.#lifecycle.state !== 'started' || this.health.isHealthy) {
+    if (this.#lifecycle.state !== 'started' || this.#isWanted) {
       this.#standIn = undefined
       return present?.close()
     }
     if (present !== undefined || this.#failingPath === undefined) return
+    if (this.#isHealthy && this.#peers?.exist === undefined) return
     this.#standIn = this.#createNode(this.#failingPath)
     await this.#standIn.start(options)
   }
 
-  /** Lists the instance if it is wanted and healthy, and removes it otherwise. */
   async #followWithListing(options: WaitOptions): Promise<void> {
-    const isWanted = this.#lifecycle.state === 'started' && this.health.isHealthy
-    if (!isWanted) {
+    if (!this.#isWanted) {
       if (this.#node !== undefined) this.#removal = this.#node.close()
       this.#node = undefined
       return this.#removal
@@ -228,12 +313,15 @@ export class Registration<Payload = unknown> {
     this.#node = node
     try {
       await node.start(options)
-      // A restart keeps the old copy until clients can find this one.
-      if (this.#hasProviders) sendToAgent({ type: 'registered' })
     } catch (error) {
+      // A newer call has withdrawn this listing.
+      if (this.#node !== node && this.#hasStarted) return
       if (this.#node === node) this.#node = undefined
       throw error
     }
+    this.#listed = node
+    if (this.#hasProviders) reportToAgent({ type: 'registered' })
+    this.#report()
   }
 
   #createNode(path: string): PersistentNode {

@@ -34,6 +34,8 @@ export interface ServiceInstance<Payload = unknown> {
   readonly status: ServiceStatus
   /** Present if a durable instance is out of service only because a check fails. */
   readonly isFailing?: true | undefined
+  /** Present if its agent does not consider the instance ready. Such an instance is listed only while no instance is ready. */
+  readonly isFallback?: true | undefined
   /** Present if the instance has registered metadata through Consul, Eureka or Spring Cloud ZooKeeper. */
   readonly meta?: Readonly<Record<string, string>> | undefined
 }
@@ -63,6 +65,7 @@ interface InstanceRecord extends SpringFields {
   readonly weight?: number
   readonly maintenance?: true
   readonly failing?: true
+  readonly fallback?: true
 }
 
 interface EncodingOptions {
@@ -98,6 +101,7 @@ export function encodeInstance(
     ...(weight === 1 ? {} : { weight }),
     ...(isInMaintenance ? { maintenance: true } : {}),
     ...(instance.isFailing ? { failing: true } : {}),
+    ...(instance.isFallback ? { fallback: true } : {}),
     meta: instance.meta,
   }
   if (format !== 'spring') return JSON.stringify(withSpringStatus(record))
@@ -172,6 +176,7 @@ export function toInstance(record: unknown): ServiceInstance | undefined {
     registeredAtMs: typeof registrationTimeUTC === 'number' ? registrationTimeUTC : 0,
     status: enabled === false || !isUpForSpring(payload) ? 'outOfService' : 'up',
     ...(enabled === false && failing === true && maintenance !== true ? { isFailing: true } : {}),
+    ...(record['fallback'] === true ? { isFallback: true } : {}),
     ...(Object.keys(meta).length === 0 ? {} : { meta }),
   }
 }

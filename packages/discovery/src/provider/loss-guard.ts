@@ -30,8 +30,9 @@ export class LossGuard {
   removed(instance: ServiceInstance, nowMs: number): void {
     this.#forgetOld(nowMs)
     if (this.hasDeparted(instance)) return
-    // An instance in maintenance gets no requests, so its removal does not count as a loss.
-    if (this.#keepMs > 0 && instance.status === 'up') this.#lost.set(instance.id, { instance, atMs: nowMs })
+    // An instance in maintenance gets no requests, and a fallback leaves when another instance is ready. These removals are no loss.
+    if (this.#keepMs > 0 && instance.status === 'up' && !instance.isFallback)
+      this.#lost.set(instance.id, { instance, atMs: nowMs })
   }
 
   /** These registrations have ended on purpose. The news can come before or after their removal. */
