@@ -2,9 +2,12 @@ import { once } from 'node:events'
 import { createServer, type RequestListener, type Server, type ServerResponse } from 'node:http'
 import { connect, type AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'
+import type { StablePortEvent } from '@conclave/cluster'
 import { eventually, freePort } from '@conclave/testing'
 import { expect, onTestFinished, test } from 'vitest'
 import { acceptFirst } from '../src/api/stable-port/accept-first.ts'
+import { Backends } from '../src/api/stable-port/backends.ts'
+import { Listener } from '../src/api/stable-port/listener.ts'
 import { createProxy } from '../src/api/stable-port/proxy-server.ts'
 
 const host = '127.0.0.1'
@@ -22,12 +25,30 @@ async function listen(server: Server): Promise<number> {
 }
 
 /** `null` stands for a copy that has died. */
-async function proxyTo(handlers: readonly (RequestListener | null)[], options = {}) {
+async function proxyTo(handlers: readonly (RequestListener | null)[], options = {}, idleGraceMs = 20) {
   const copies = handlers.map(handler => handler && createServer({ maxHeaderSize: 32_768 }, handler))
   const ports = await Promise.all(copies.map(copy => (copy === null ? freePort() : listen(copy))))
-  const { server, backends, stopListening } = createProxy(options, () => {})
+  const events: StablePortEvent[] = []
+  const { server, backends } = createProxy(
+    options,
+    () => {},
+    event => events.push(event),
+  )
   backends.route(ports.map(port => ({ host, port })))
-  const port = await listen(server)
+  const port = await freePort()
+  const bindFailures: Error[] = []
+  const listener = new Listener(server, {
+    address: { host, port },
+    onBindFailure: error => bindFailures.push(error),
+    onAcceptFailure: () => {},
+    idleGraceMs,
+  })
+  listener.open()
+  await once(server, 'listening')
+  onTestFinished(() => {
+    server.closeAllConnections()
+    return listener.stop()
+  })
   const open = (request: string) => {
     const socket = connect(port, host).on('error', () => {})
     onTestFinished(() => void socket.destroy())
@@ -38,7 +59,12 @@ async function proxyTo(handlers: readonly (RequestListener | null)[], options = 
   }
   return {
     server,
-    stopListening,
+    listener,
+    port,
+    ports,
+    backends,
+    events,
+    bindFailures,
     copies,
     open,
     ask: (init?: RequestInit) => fetch(`http://${host}:${port}/`, init),
@@ -234,7 +260,7 @@ test.each([
 
 test('stable port - a stop closes each connection after its response', async () => {
   const held: ServerResponse[] = []
-  const { ask, open, stopListening } = await proxyTo([
+  const { ask, open, listener } = await proxyTo([
     ({ url }, response) => {
       if (url === '/idle') return void response.end('first')
       if (url === '/streaming') response.write('first')
@@ -244,7 +270,7 @@ test('stable port - a stop closes each connection after its response', async () 
   const get = (path: string) => open(`GET /${path} HTTP/1.1\nHost: a\n\n`)
   const [unused, idle, streaming, pending] = [open(''), get('idle'), get('streaming'), get('pending')]
   await Promise.all([idle.until('first'), streaming.until('first'), eventually(() => held.length === 2)])
-  stopListening()
+  await listener.stop()
   await Promise.all([unused.closed, idle.closed])
   await expect(ask()).rejects.toMatchObject({ cause: { code: 'ECONNREFUSED' } })
   for (const response of held) response.end('last')
@@ -253,18 +279,18 @@ test('stable port - a stop closes each connection after its response', async () 
 })
 
 test('stable port - a stop flushes a response that has ended', async () => {
-  const { server, open, stopListening } = await proxyTo([() => {}])
+  const { server, open, listener } = await proxyTo([() => {}])
   const client = open('GET / HTTP/1.1\nHost: a\n\n')
   const [, response] = (await once(server, 'request')) as [unknown, ServerResponse]
   const bytes = 2 ** 24
   response.end(Buffer.alloc(bytes))
-  stopListening()
+  await listener.stop()
   expect((await client.closed).length).toBeGreaterThan(bytes)
 })
 
 test('stable port - a stop lets an accepted upload finish', async () => {
   let body: Promise<string> | undefined
-  const { open, stopListening } = await proxyTo([
+  const { open, listener } = await proxyTo([
     (request, response) => {
       body = text(request)
       response.end('accepted')
@@ -272,7 +298,148 @@ test('stable port - a stop lets an accepted upload finish', async () => {
   ])
   const client = open('POST / HTTP/1.1\nHost: a\nContent-Length: 2\n\na')
   await client.until('accepted')
-  stopListening()
+  await listener.stop()
   client.socket.write('b')
   expect(await body).toBe('ab')
+})
+
+const GET = 'GET / HTTP/1.1\nHost: a\n\n'
+const NO_DEADLINE_MS = 600_000
+
+test('stable port - a stop answers the backlog, and requests that are still on their way', async () => {
+  const { server, open, listener } = await proxyTo([echo], {}, NO_DEADLINE_MS)
+  const idle = open(GET)
+  await idle.until('200 OK')
+  const unused = open('')
+  await once(server, 'connection')
+  const inBacklog = Array.from({ length: 20 }, () => open('GET / HTTP/1.0\n\n'))
+  let isQuiet = false
+  const stopped = listener.stop().then(() => (isQuiet = true))
+  for (const { closed } of inBacklog) expect(await closed).toContain('200 OK')
+  await eventually(() => !server.listening)
+  expect(isQuiet).toBe(false)
+  for (const { socket } of [idle, unused]) socket.write('GET /late HTTP/1.1\r\nHost: a\r\n\r\n')
+  for (const { closed } of [idle, unused]) expect(await closed).toMatch(/Connection: close.*"url":"\/late"/s)
+  await stopped
+})
+
+test.each(['so', 'sso', 'soo', 'soso', 'Soso', 'SoS', 'SSo', 'sos', 'Sos'])(
+  'stable port - follows the last of the stops and opens %s, where S awaits its stop',
+  async steps => {
+    const { server, ask, listener } = await proxyTo([echo])
+    const stops: Promise<void>[] = []
+    for (const step of steps) {
+      if (step === 'o') listener.open()
+      else stops.push(listener.stop())
+      if (step === 'S') await stops.at(-1)
+    }
+    await Promise.all(stops)
+    if (!steps.endsWith('o')) return expect(ask()).rejects.toMatchObject({ cause: { code: 'ECONNREFUSED' } })
+    await eventually(() => server.listening)
+    expect((await ask()).headers.get('connection')).toBe('keep-alive')
+  },
+)
+
+test('stable port - reopens once another program has freed its port', { tags: ['ci'] }, async () => {
+  const { server, port, ask, listener, bindFailures } = await proxyTo([echo])
+  await listener.stop()
+  const other = createServer().listen(port, host)
+  await once(other, 'listening')
+  listener.open()
+  await eventually(() => expect(bindFailures[0]).toMatchObject({ code: 'EADDRINUSE' }))
+  other.close()
+  await eventually(() => server.listening)
+  expect((await ask()).status).toBe(200)
+})
+
+test('stable port - reports a replica that refuses connections', async () => {
+  const { ask, events, ports } = await proxyTo([null, echo])
+  for (let count = 0; count < 2; count++) await ask()
+  expect(events).toContainEqual({ type: 'refused', port: ports[0] })
+  expect(events).not.toContainEqual({ type: 'refused', port: ports[1] })
+})
+
+test('stable port - spares a replica that answers 500 at once', async () => {
+  const { ask } = await proxyTo([(_, response) => response.writeHead(500).end(), echo])
+  let failures = 0
+  for (let count = 0; count < 20; count++) if (!(await ask()).ok) failures++
+  expect(failures).toBeLessThanOrEqual(5)
+})
+
+function balancer(replicas: number, maxPending = 256) {
+  const time = { now: 0 }
+  const events: StablePortEvent[] = []
+  const backends = new Backends({ maxPending, onEvent: event => events.push(event), now: () => time.now })
+  backends.route(Array.from({ length: replicas }, (_, port) => ({ host, port })))
+  const send = () => {
+    const backend = backends.pick([])!
+    const request = { onDrain() {} }
+    backend.add(request)
+    const answer = (status: number): void => {
+      backend.onResponse(request, status)
+      backend.remove(request)
+    }
+    return { backend, port: backend.endpoint.port, answer }
+  }
+  return { time, events, backends, send }
+}
+
+test.each(
+  [2, 3].flatMap(replicas =>
+    [2, 20, 400, 5_000].flatMap(gapMs => [1, 50, 400].map(latencyMs => [replicas, gapMs, latencyMs])),
+  ),
+)(
+  'stable port - a failing replica of %d gets at most a quarter until it recovers, at a gap of %d ms and a latency of %d ms',
+  (replicas, gapMs, latencyMs) => {
+    const { time, send } = balancer(replicas)
+    const due: { at: number; answer: (status: number) => void }[] = []
+    const shareOfFirst = (isFailing: boolean): number => {
+      let count = 0
+      for (let index = 0; index < 1_000; index++) {
+        time.now += gapMs
+        while (due.length > 0 && due[0]!.at <= time.now) due.shift()!.answer(200)
+        const { port, answer } = send()
+        if (port === 0) count++
+        if (port === 0 && isFailing) answer(500)
+        else due.push({ at: time.now + latencyMs, answer })
+      }
+      return count / 1_000
+    }
+    expect(shareOfFirst(true)).toBeLessThanOrEqual(0.25)
+    shareOfFirst(false)
+    expect(shareOfFirst(false)).toBeCloseTo(1 / replicas, 1)
+  },
+)
+
+test('stable port - failures neither fill a replica nor crowd it', () => {
+  const { events, send } = balancer(2, 4)
+  const counts = [0, 0]
+  for (let index = 0; index < 100; index++) {
+    const { port, answer } = send()
+    counts[port]!++
+    answer(500)
+  }
+  expect([counts, events]).toEqual([[50, 50], []])
+})
+
+test('stable port - reports crowding with hysteresis, and until the replica leaves', () => {
+  const { events, backends, send } = balancer(1, 10)
+  const reported = () => events.splice(0).map(event => event.type === 'crowded' && event.isCrowded)
+  const requests = Array.from({ length: 5 }, send)
+  expect(reported()).toEqual([])
+  send().answer(200)
+  expect(reported()).toEqual([true])
+  requests[0]!.answer(200)
+  expect(reported()).toEqual([false])
+  send()
+  send()
+  backends.route([])
+  expect(reported()).toEqual([true, false])
+})
+
+test('stable port - throttles the reports of refused connections', () => {
+  const { time, events, send } = balancer(1)
+  const { backend } = send()
+  for (time.now = 0; time.now < 2_000; time.now += 100) backend.onRefused()
+  expect(events).toHaveLength(2)
 })

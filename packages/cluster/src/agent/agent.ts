@@ -133,7 +133,7 @@ export class Agent {
     this.#lifecycle.start()
     const { listen, openStablePort, name } = this.#options
     if (listen !== undefined)
-      this.#stablePort = await this.#unlessClosed(openStablePort!(listen, this.#logger))
+      this.#stablePort = await this.#unlessClosed(openStablePort!(listen, this.#logger, () => {}))
     void this.#watchUsage()
     // A command must not run on a drained host. Nodes get no work there, so they start at once.
     if (isCommand(this.#options)) this.#plannedSize = 0
@@ -344,7 +344,7 @@ export class Agent {
     return this.#lifecycle.close(async () => {
       this.#closing.abort(new ClosedError('the agent'))
       // A load balancer tries another host after a refused connection, but passes a 503 on.
-      this.#stablePort?.stopListening()
+      await this.#stablePort?.stopListening()
       await this.#places.close()
       await this.#stablePort?.close()
       this.#closed.abort(new ClosedError('the agent'))

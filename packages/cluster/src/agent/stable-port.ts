@@ -7,7 +7,7 @@ import {
   type OptionNames,
 } from '@conclave/core'
 
-/** One HTTP port in front of the healthy copies of an agent. */
+/** One HTTP port in front of the healthy replicas of an agent. */
 export interface StablePortOptions {
   /** Default `127.0.0.1`. */
   readonly host?: string | undefined
@@ -15,7 +15,7 @@ export interface StablePortOptions {
   readonly port: number
   /** Whether to keep the `X-Forwarded-*` headers of clients. Set it only if your own proxy is the only client. Default `false`. */
   readonly trustProxy?: boolean | undefined
-  /** How many requests may wait for the response of one copy. Further requests get the status 503. Default 256. */
+  /** How many requests may wait for the response of one replica. Further requests get the status 503. Default 256. */
   readonly maxPendingRequests?: number | undefined
   /** The port closes further connections at once. Default 10,000. */
   readonly maxConnections?: number | undefined
@@ -25,17 +25,33 @@ export interface StablePortOptions {
 
 /** The agent's view of its proxy. @internal */
 export interface StablePort {
-  /** Sends new requests only to these copies. */
-  route(copies: readonly Endpoint[]): void
-  /** Resolves when the copy on this port has no open request. Take the copy out of the routes first. */
+  /** Sends new requests only to these replicas. */
+  route(replicas: readonly Endpoint[]): void
+  /** Resolves when the replica on this port has no open request. Take the replica out of the routes first. */
   drain(port: number): Promise<void>
-  /** Refuses new connections and ends keep-alive. Open requests continue. */
-  stopListening(): void
+  /**
+   * Refuses new connections and ends keep-alive. Resolves within 2 s, once no connection can bring another request, or at
+   * `resumeListening`. Keep the replicas routed until then. Open requests continue.
+   */
+  stopListening(): Promise<void>
+  /** Accepts connections again. If the bind fails, the port logs that and keeps trying. */
+  resumeListening(): void
   close(): Promise<void>
 }
 
+/** What the proxy has seen of the replica on `port`. @internal */
+export type StablePortEvent =
+  /** The replica has refused a connection. The proxy reports this at most once a second for each replica. */
+  | { readonly type: 'refused'; readonly port: number }
+  /** A routed replica is crowded from more than half of `maxPendingRequests` until it is back at 40 %. */
+  | { readonly type: 'crowded'; readonly port: number; readonly isCrowded: boolean }
+
 /** Rejects with `ListenError`. @internal */
-export type OpenStablePort = (options: StablePortOptions, logger: Logger) => Promise<StablePort>
+export type OpenStablePort = (
+  options: StablePortOptions,
+  logger: Logger,
+  onEvent: (event: StablePortEvent) => void,
+) => Promise<StablePort>
 
 const OPTIONS: OptionNames<StablePortOptions> = {
   host: true,

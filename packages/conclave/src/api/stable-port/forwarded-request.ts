@@ -7,7 +7,7 @@ import {
 } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Backend, Backends, OpenRequest } from './backends.ts'
-import { encodeHead, endToEndHeaders, hasBody, headersForCopy, WEBSOCKET_UPGRADE } from './headers.ts'
+import { encodeHead, endToEndHeaders, hasBody, headersForReplica, WEBSOCKET_UPGRADE } from './headers.ts'
 
 const SAFE_METHODS = new Set(['GET', 'HEAD', 'OPTIONS'])
 const EVENT_STREAM = /^text\/event-stream\s*(?:;|$)/i
@@ -26,7 +26,7 @@ export class ForwardedRequest implements OpenRequest {
   readonly #isWebSocket: boolean
   readonly #tried: Backend[] = []
   #upstream: ClientRequest | undefined
-  /** A request may be what crashes a copy, so it reaches at most two. */
+  /** A request may be what crashes a replica, so it reaches at most two. */
   #mayRepeat: boolean
   /** Set for a WebSocket or an event stream, whose client is expected to reconnect. */
   #endStream: (() => void) | undefined
@@ -65,7 +65,7 @@ export class ForwardedRequest implements OpenRequest {
       agent,
       endpoint: { host, port },
     } = backend
-    const headers = headersForCopy(request, this.#context.trustProxy)
+    const headers = headersForReplica(request, this.#context.trustProxy)
     if (this.#isWebSocket) headers.push(...WEBSOCKET_UPGRADE)
     let upstream: ClientRequest
     try {
@@ -76,26 +76,28 @@ export class ForwardedRequest implements OpenRequest {
     this.#upstream = upstream
     this.#tried.push(backend)
     backend.add(this)
-    upstream.on('error', error => this.#onError(upstream, error))
+    upstream.on('error', error => this.#onError(backend, upstream, error))
     upstream.on('response', answer => this.#onResponse(backend, answer))
     upstream.on('upgrade', (answer, socket, head) => this.#onUpgrade(backend, answer, socket, head))
     if (!hasBody(request)) upstream.end()
     else
       upstream.on('socket', socket => {
-        // The body stays unread until the copy accepts the connection, so that another copy can still get it.
+        // The body stays unread until the replica accepts the connection, so that another replica can still get it.
         if (socket.connecting) socket.once('connect', () => request.pipe(upstream))
         else request.pipe(upstream)
       })
   }
 
-  #onError(upstream: ClientRequest, { syscall }: NodeJS.ErrnoException): void {
+  #onError(backend: Backend, upstream: ClientRequest, { syscall, code }: NodeJS.ErrnoException): void {
     // A response that has begun reports its own failure.
     if (upstream !== this.#upstream || this.#response.headersSent) return
     this.#release()
     const { backends } = this.#context
     const wasSent = syscall !== 'connect'
+    if (code === 'ECONNREFUSED') backend.onRefused()
+    else if (!upstream.reusedSocket) backend.onFailure()
     let next: Backend | undefined
-    // A healthy copy may just have closed an idle connection.
+    // A healthy replica may just have closed an idle connection.
     if (!wasSent || this.#mayRepeat)
       next = backends.pick(this.#tried) ?? (upstream.reusedSocket ? backends.pick([]) : undefined)
     if (wasSent) this.#mayRepeat = false
@@ -106,7 +108,7 @@ export class ForwardedRequest implements OpenRequest {
 
   #onResponse(backend: Backend, answer: IncomingMessage): void {
     const response = this.#response
-    backend.pending.delete(this)
+    backend.onResponse(this, answer.statusCode!)
     try {
       response.writeHead(answer.statusCode!, answer.statusMessage, endToEndHeaders(answer))
     } catch {
@@ -128,20 +130,20 @@ export class ForwardedRequest implements OpenRequest {
       })
   }
 
-  #onUpgrade(backend: Backend, answer: IncomingMessage, copy: Socket, head: Buffer): void {
+  #onUpgrade(backend: Backend, answer: IncomingMessage, replica: Socket, head: Buffer): void {
     const client = this.#request.socket
-    copy.setTimeout(0).on('error', () => client.destroy())
+    replica.setTimeout(0).on('error', () => client.destroy())
     if (!this.#isWebSocket) {
-      copy.destroy()
+      replica.destroy()
       return this.#fail(502, 'the response of the copy is malformed')
     }
-    backend.pending.delete(this)
+    backend.onResponse(this, answer.statusCode!)
     this.#response.removeAllListeners('timeout').on('timeout', () => client.destroy())
     client.write(encodeHead('HTTP/1.1 101 Switching Protocols', answer.rawHeaders))
     client.write(head)
-    client.on('close', () => copy.destroy())
-    copy.on('close', () => client.destroySoon())
-    client.pipe(copy).pipe(client)
+    client.on('close', () => replica.destroy())
+    replica.on('close', () => client.destroySoon())
+    client.pipe(replica).pipe(client)
     this.#endAtDrain(backend, () => client.destroy())
   }
 
@@ -150,7 +152,7 @@ export class ForwardedRequest implements OpenRequest {
     if (backend.isDraining) end()
   }
 
-  /** A copy may accept an upload before it has read all of it. The request then stays open until its body has arrived. */
+  /** A replica may accept an upload before it has read all of it. The request then stays open until its body has arrived. */
   #onResponseClosed(): void {
     const upstream = this.#upstream
     const client = this.#request.socket
@@ -159,9 +161,9 @@ export class ForwardedRequest implements OpenRequest {
       return this.#release()
     // Node.js stops forwarding this event at the end of the response.
     const resume = (): boolean => upstream.emit('drain')
-    const copy = upstream.socket!.on('drain', resume)
+    const replica = upstream.socket!.on('drain', resume)
     const release = (): void => {
-      copy.off('drain', resume)
+      replica.off('drain', resume)
       client.off('close', release)
       this.#release()
     }
@@ -170,7 +172,7 @@ export class ForwardedRequest implements OpenRequest {
     resume()
   }
 
-  /** Aborts an unfinished request to the copy. The connection of a finished request is back in the pool. */
+  /** Aborts an unfinished request to the replica. The connection of a finished request is back in the pool. */
   #release(): void {
     const upstream = this.#upstream
     if (upstream === undefined) return

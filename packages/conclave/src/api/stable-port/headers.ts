@@ -46,7 +46,7 @@ export function endToEndHeaders(
   return kept
 }
 
-export function headersForCopy(request: IncomingMessage, trustProxy: boolean): string[] {
+export function headersForReplica(request: IncomingMessage, trustProxy: boolean): string[] {
   const { headers, method, socket } = request
   const kept = endToEndHeaders(request, name =>
     trustProxy ? name === 'x-forwarded-for' : FORWARDING.test(name),
@@ -56,7 +56,7 @@ export function headersForCopy(request: IncomingMessage, trustProxy: boolean): s
   const earlier = trusted['x-forwarded-for']
   kept.push('X-Forwarded-For', earlier === undefined ? client : `${String(earlier)}, ${client}`)
   if (trusted['x-forwarded-proto'] === undefined) kept.push('X-Forwarded-Proto', 'http')
-  // HTTP/1.0 needs no host, but the copy gets HTTP/1.1.
+  // HTTP/1.0 needs no host, but the replica gets HTTP/1.1.
   if (headers.host === undefined) kept.push('Host', 'localhost')
   else if (trusted['x-forwarded-host'] === undefined) kept.push('X-Forwarded-Host', headers.host)
   if (headers['transfer-encoding'] !== undefined) kept.push('Transfer-Encoding', headers['transfer-encoding'])

@@ -3,11 +3,10 @@
 
 import { createServer, ServerResponse, type IncomingMessage, type Server } from 'node:http'
 import type { Socket } from 'node:net'
-import type { StablePortOptions } from '@conclave/cluster'
+import type { StablePortEvent, StablePortOptions } from '@conclave/cluster'
 import { acceptFirst } from './accept-first.ts'
 import { Backends } from './backends.ts'
 import { ForwardedRequest, type ProxyContext } from './forwarded-request.ts'
-import { prepareGracefulStop } from './graceful-stop.ts'
 import { encodeHead, endToEndHeaders, hasBody } from './headers.ts'
 
 const SERVER_OPTIONS = {
@@ -21,15 +20,23 @@ const SERVER_OPTIONS = {
 } as const
 const MAX_PIPELINED_REQUESTS = 32
 
+export interface Proxy {
+  readonly server: Server
+  readonly backends: Backends
+  /** Runs `work` after the requests that have arrived have chosen their replicas. */
+  readonly schedule: (work: () => void) => void
+}
+
 /** Returns a server that does not listen yet. */
 export function createProxy(
   options: Omit<StablePortOptions, 'host' | 'port'>,
   onFailure: ProxyContext['onFailure'],
-): { readonly server: Server; readonly backends: Backends; readonly stopListening: () => void } {
+  onEvent: (event: StablePortEvent) => void,
+): Proxy {
   // The idle timeout exceeds the 60 s for which load balancers commonly reuse a connection.
   const { maxPendingRequests = 256, maxConnections = 10_000, idleTimeoutMs = 75_000 } = options
   const context = {
-    backends: new Backends(maxPendingRequests),
+    backends: new Backends({ maxPending: maxPendingRequests, onEvent, now: () => performance.now() }),
     trustProxy: options.trustProxy === true,
     onFailure,
   }
@@ -57,7 +64,7 @@ export function createProxy(
     for (const event of ['drain', 'timeout']) socket.on(event, () => response.emit(event))
     new ForwardedRequest(context, request, response, true).start()
   })
-  return { server, backends: context.backends, stopListening: prepareGracefulStop(server) }
+  return { server, backends: context.backends, schedule }
 }
 
 function isWebSocket(request: IncomingMessage): boolean {
@@ -78,7 +85,7 @@ function awaitTurn(socket: Socket, response: ServerResponse, start: () => void):
   })
 }
 
-/** Node.js gives an upgrade no response, but a copy may refuse the upgrade with one. */
+/** Node.js gives an upgrade no response, but a replica may refuse the upgrade with one. */
 function responseOn(request: IncomingMessage): ServerResponse | undefined {
   const { socket } = request
   const response = new ServerResponse(request)
