@@ -15,6 +15,7 @@ export const RELEASES = {
   '0.4.0': '701fe708',
   '0.5.0': 'b0f98af',
   '0.6.0': 'eecf225',
+  '0.7.0': '1b21cb6',
 }
 
 export const PREVIOUS_VERSION = Object.keys(RELEASES).at(-1)

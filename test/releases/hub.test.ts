@@ -5,9 +5,9 @@ import { join } from 'node:path'
 import { eventually, freePort, temporaryFolder } from '@conclave/testing'
 import { expect, test } from 'vitest'
 import { start } from '../hub/support/command.ts'
+import { EXPECT_ADDITIONS } from './additions.ts'
 import { halts } from './data/flows.mjs'
 import { SETUP_ACCESS } from './data/hub-access.mjs'
-import { expectAdditions } from './eecf225/expect-additions.ts'
 import { connectAs, expectCluster, expectConfiguration, resultsOf, today } from './expect-cluster.ts'
 import { dataOf, recordedSince } from './open-data.ts'
 
@@ -33,7 +33,7 @@ test.each(
 
   // A backup of 0.5.0 has no configuration.
   if (source === 'data folder' || release !== 'b0f98af') await expectConfiguration(addresses)
-  if (release === 'eecf225') await expectAdditions(addresses, source)
+  await EXPECT_ADDITIONS[release]?.(addresses, source)
   await expectCluster(addresses)
   expect(await cluster.queue('paused').task('logged').result()).toEqual(today('logged'))
   const backlog = cluster.queue('backlog')

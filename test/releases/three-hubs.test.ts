@@ -7,9 +7,9 @@ import { expect, onTestFailed, test } from 'vitest'
 import { builtRelease, RELEASES, releaseTag } from '../../scripts/releases.mjs'
 import { HUBS, QUICK_JAVA, ThreeHubs } from '../../bench/support/three-hubs.ts'
 import { startNewerPeer } from '../hub/support/newer-peer.ts'
+import { EXPECT_ADDITIONS } from './additions.ts'
 import { echo } from './data/flows.mjs'
 import { secretOf, SETUP_ACCESS, SHARED_STORE } from './data/hub-access.mjs'
-import { expectAdditions } from './eecf225/expect-additions.ts'
 import { connectAs, expectCluster, expectConfiguration } from './expect-cluster.ts'
 import { TODAY } from './mixed-cluster.ts'
 import { dataOf, recordedSince } from './open-data.ts'
@@ -50,7 +50,7 @@ async function checkThreeHubs(commit: string): Promise<void> {
 
   await Promise.all(HUBS.map(hub => serve(hub, TODAY)))
   await expectConfiguration(addresses)
-  if (commit === 'eecf225') await expectAdditions(addresses, 'three hubs')
+  await EXPECT_ADDITIONS[commit]?.(addresses, 'three hubs')
   await expectCluster(addresses)
   await eventually(() => readFileSync(join(cwd, 'store/hubs/default'), 'utf8').includes('"format":1'))
 

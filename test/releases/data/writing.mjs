@@ -11,8 +11,9 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 export const TASKS = new URL('./tasks.mjs', import.meta.url)
 export const FLOWS = new URL('./flows.mjs', import.meta.url)
 export const AUTH = [{ scheme: 'digest', auth: 'owner:password' }]
+export const DAY_MS = 86_400_000
 /** A century, so that no leader removes a finished job. */
-export const RETENTION_MS = 100 * 365 * 86_400_000
+export const RETENTION_MS = 100 * 365 * DAY_MS
 /** The nodes in a folder have died. Their sessions expire this long after the next start. */
 export const SESSION_TIMEOUT_MS = 2_000
 
@@ -29,6 +30,7 @@ export async function startRelease() {
     dataDir: join(folder, 'server'),
     port: 0,
     minSessionTimeoutMs: SESSION_TIMEOUT_MS,
+    maxSessionTimeoutMs: DAY_MS,
     snapCount: 200,
     preAllocBytes: 8_192,
     snapshotCompression: 'gz',

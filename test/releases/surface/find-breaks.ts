@@ -18,13 +18,22 @@ type Line = readonly [code: string, name: string]
 /** A recorded signature may destructure a parameter with a new name. That says nothing about today's types. */
 const UNUSED_RENAMING = 'error TS2842:'
 
+const MESSAGES = '{ events: { go: Date } }'
+
 /**
  * The compiler cannot infer the type arguments of these members, so it cannot even compare them with an exact copy. They are compared
- * with the given arguments instead. `sign` finds them in a record.
+ * with the given arguments instead. `sign` finds them in a record. `owner` has the type arguments of their interface, by default `any`.
  */
 const UNINFERABLE = [
   { sign: 'queue: { <QueueTasks', member: 'queue', types: '<{ task(input: string): Date }>' },
   { sign: 'run: StepFunction<Value, Options>', member: 'step', types: "<Date, 'rich', { attempts: 2 }>" },
+  { sign: 'waitFor: WaitFor<Messages>', member: 'waitFor', types: "<'go'>", owner: `<${MESSAGES}>` },
+  {
+    sign: 'ValueAndOptions<Events<Messages>',
+    member: 'send',
+    types: "<'go', 'rich'>",
+    owner: `<Date, ${MESSAGES}>`,
+  },
 ]
 
 const PRELUDE =
@@ -86,7 +95,10 @@ function programOf(record: string, isInput: boolean): readonly Line[] {
       return [`type Check${index}_${number}${generic} = [${list.join(', ')}]`, name]
     })
     if (apart !== undefined) {
-      const [old, today] = bothSides(node, names[0]!, 'any')
+      const [old, today] =
+        apart.owner === undefined
+          ? bothSides(node, names[0]!, 'any')
+          : [declaredName(node) + apart.owner, names[0]! + apart.owner]
       const call = apart.member + apart.types
       const check = `(old: ${old}, today: ${today}) => Fits<typeof today.${call}, typeof old.${call}>`
       checks.push([`type Check${index} = ${check}`, names[0]!])
