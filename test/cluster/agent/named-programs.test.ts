@@ -45,6 +45,7 @@ test('named programs - a backup has the targets, which block a downgrade and can
     { name: 'web', desired: 3, ready: 0, problem: 'no agent runs it' },
     { name: long, desired: 5 },
   ])
+  expect((await conclave('downgrade 0.7.0').ended).code).toBe(0)
   const refused = conclave('downgrade 0.6.0')
   expect([(await refused.ended).code, refused.stderr]).toEqual([
     1,

@@ -13,6 +13,8 @@ const PATIENCE_MS = 10_000
 const REWRITE_MS = 120_000
 const POLL_MS = 100
 
+const RELEASES = ['0.7.0', '0.6.0', '0.5.0', '0.4.0', '0.3.0']
+
 interface DowngradeValues extends ClusterValues {
   readonly cancel?: true
 }
@@ -21,9 +23,7 @@ interface DowngradeValues extends ClusterValues {
 export function downgradeCommand(): Command {
   return addConnectionOptions(new Command('downgrade'))
     .description('prepare a running cluster for a rollback to an earlier release')
-    .addArgument(
-      new Argument('[release]', 'the release to roll back to').choices(['0.6.0', '0.5.0', '0.4.0', '0.3.0']),
-    )
+    .addArgument(new Argument('[release]', 'the release to roll back to').choices(RELEASES))
     .addOption(clusterOption())
     .option('--cancel', 'cancel the rollback and re-enable all features of this release')
     .addHelpText(
@@ -52,9 +52,10 @@ async function downgrade(
       await announceDowngrade(cluster.zk, name, { isAnnounced: false, signal })
       return say(`Cluster ${name} expects no node of an earlier release.`)
     }
-    await refuseNamedTargets(cluster, release!)
-    // 0.6.0 reads everything else that this release writes.
-    if (release !== '0.6.0') await refuseNewFeatures(cluster, { name, release: release! }, signal)
+    const isBefore = (other: string): boolean => RELEASES.indexOf(release!) > RELEASES.indexOf(other)
+    // 0.7.0 reads everything that this release writes.
+    if (isBefore('0.7.0')) await refuseNamedTargets(cluster, release!)
+    if (isBefore('0.6.0')) await refuseNewFeatures(cluster, { name, release: release! }, signal)
     if (release === '0.3.0') {
       await refuseStore(cluster, signal)
       const hasQueues = await announceDowngrade(cluster.zk, name, { isAnnounced: true, signal })
