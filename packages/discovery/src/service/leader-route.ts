@@ -1,14 +1,24 @@
 import type { ZooKeeper } from '@conclave/client'
-import { Backoff, ClosedError, deferred, orAborted, TimeoutError } from '@conclave/core'
+import {
+  agentVerdict,
+  awaitAgentVerdict,
+  Backoff,
+  ClosedError,
+  deferred,
+  orAborted,
+  TimeoutError,
+} from '@conclave/core'
 import { LeaderElection, type Leader } from '@conclave/recipes'
 import { ServiceUnavailableError } from '../errors.ts'
 import { reasonOf } from '../fetch-failure.ts'
 import { unreachable } from '../provider/service-fetch.ts'
 import type { ServiceRequest } from '../provider/service-request.ts'
 import { decodeAddress, isDeclinedBy } from './leader-address.ts'
+import { ProbeGate, RETRY_DELAYS } from './probe-gate.ts'
 
-/** A change of leader ends each delay at once. The retries are for a leader that learns of its term after its callers. */
-const RETRY_DELAYS = { baseMs: 20, maxMs: 1_000 }
+type AttemptResult =
+  | { readonly response: Response }
+  | { readonly response?: undefined; readonly obstacle: string; readonly wasDelivered: boolean }
 
 /** Follows the leader of a service, and sends requests to it. */
 export class LeaderRoute {
@@ -17,6 +27,8 @@ export class LeaderRoute {
   readonly #name: string
   readonly #waiters = new Set<() => void>()
   #leader: Leader | null = null
+  /** Each leader has its own, so a change of leader releases all waiting calls at once. */
+  #gate: ProbeGate
   #isFollowing = false
   /** Why the route no longer follows the election. The next request starts afresh. */
   #failure: unknown
@@ -25,31 +37,63 @@ export class LeaderRoute {
     this.#zk = zk
     this.#path = path
     this.#name = name
+    this.#gate = new ProbeGate(zk.platform)
   }
 
   async fetch(request: ServiceRequest): Promise<Response> {
     if (!this.#isFollowing) void this.#follow()
+    this.#shedIfCrowded()
+    const { signal } = request
     const backoff = new Backoff(this.#zk.platform.random, RETRY_DELAYS)
-    let obstacle = ''
+    let obstacle = (): string => ''
     try {
       while (this.#isFollowing) {
-        request.signal?.throwIfAborted()
-        const leader = this.#leader
-        obstacle = 'its leader has not answered'
-        const result = leader === null ? 'it has no leader' : await this.#attempt(request, leader)
-        if (typeof result !== 'string') return result
-        obstacle = this.#zk.state === 'connected' ? result : 'no coordination server can be reached'
-        if (this.#leader === leader) await this.#untilChanged(backoff.nextDelayMs(), request.signal)
+        signal?.throwIfAborted()
+        const [leader, gate] = [this.#leader, this.#gate]
+        if (leader === null) {
+          obstacle = () => this.#explain('it has no leader')
+          await this.#untilChanged(undefined, signal)
+          continue
+        }
+        obstacle = () => this.#explain(gate.obstacle ?? 'its leader has not answered')
+        const turn = gate.pass(signal)
+        if (turn !== undefined) await turn
+        if (this.#leader !== leader) continue
+        const { round } = gate
+        obstacle = () =>
+          gate.obstacle === undefined ? 'its leader has not answered' : this.#explain(gate.obstacle)
+        const result = await this.#attempt(request, leader)
+        if (result.response !== undefined) {
+          gate.onAnswered(round)
+          return result.response
+        }
+        if (this.#leader !== leader) continue
+        obstacle = () => this.#explain(result.obstacle)
+        // A connection that breaks may be the fault of this request, so the other calls continue.
+        if (result.wasDelivered) await this.#untilChanged(backoff.nextDelayMs(), signal)
+        else gate.onTurnedAway(round, result.obstacle)
       }
       throw this.#failure
     } catch (error) {
-      if (error instanceof TimeoutError && obstacle !== '') error.message += `; ${obstacle}`
+      if (error instanceof TimeoutError && obstacle() !== '') error.message += `; ${obstacle()}`
       throw error
     }
   }
 
-  /** Resolves with the response, or with the reason for a retry. */
-  async #attempt(request: ServiceRequest, leader: Leader): Promise<Response | string> {
+  /** Without a server, calls may wait for long. They must not fill the stable port, which also serves routes that need no leader. */
+  #shedIfCrowded(): void {
+    if (this.#zk.state !== 'connected' && agentVerdict()?.isCrowded === true)
+      throw new ServiceUnavailableError(
+        `the request to the leader of ${this.#name} was not sent: no coordination server can be reached, and this replica has too many pending requests`,
+        { outcome: 'not-applied' },
+      )
+  }
+
+  #explain(obstacle: string): string {
+    return this.#zk.state === 'connected' ? obstacle : 'no coordination server can be reached'
+  }
+
+  async #attempt(request: ServiceRequest, leader: Leader): Promise<AttemptResult> {
     const address = decodeAddress(leader.data)
     if (address === undefined)
       throw new ServiceUnavailableError(
@@ -58,32 +102,33 @@ export class LeaderRoute {
       )
     const isReplaced = (): boolean =>
       this.#leader !== null && this.#leader.fencingToken !== leader.fencingToken
-    const { response, error } = await request.send(address, isReplaced)
+    const { response, error, wasSent } = await request.send(address, isReplaced)
     if (response === undefined) {
       request.signal?.throwIfAborted()
       if (!request.mayRepeat) throw unreachable(`the leader of ${this.#name}`, error, true)
-      return `its leader cannot be reached: ${reasonOf(error)}`
+      return { obstacle: `its leader cannot be reached: ${reasonOf(error)}`, wasDelivered: wasSent }
     }
-    if (!isDeclinedBy(response, this.#path, address)) return response
+    if (!isDeclinedBy(response, this.#path, address)) return { response }
     request.onDeclined()
     response.body?.cancel().catch(() => {})
-    return 'its last leader is resigning'
+    return { obstacle: 'its last leader is resigning', wasDelivered: false }
   }
 
-  async #untilChanged(maxMs: number, signal: AbortSignal | undefined): Promise<void> {
+  async #untilChanged(maxMs: number | undefined, signal: AbortSignal | undefined): Promise<void> {
     const { promise, resolve } = deferred()
-    const timer = this.#zk.platform.clock.setTimer(maxMs, resolve)
+    const timer = maxMs === undefined ? undefined : this.#zk.platform.clock.setTimer(maxMs, resolve)
     this.#waiters.add(resolve)
     try {
       await orAborted(promise, signal)
     } finally {
-      timer.cancel()
+      timer?.cancel()
       this.#waiters.delete(resolve)
     }
   }
 
   async #follow(): Promise<void> {
     this.#isFollowing = true
+    void awaitAgentVerdict()
     try {
       for await (const leader of new LeaderElection(this.#zk, this.#path).observe()) this.#setLeader(leader)
       this.#failure = new ClosedError(`the connection of the service ${this.#name}`)
@@ -96,6 +141,8 @@ export class LeaderRoute {
 
   #setLeader(leader: Leader | null): void {
     this.#leader = leader
+    this.#gate.open()
+    this.#gate = new ProbeGate(this.#zk.platform)
     for (const wake of this.#waiters) wake()
   }
 }

@@ -1,0 +1,56 @@
+// @module-tag ci
+
+import {
+  acceptAgentLinks,
+  AGENT_LINK_VARIABLE,
+  AGENT_VERDICTS_VARIABLE,
+  agentVerdict,
+  awaitAgentVerdict,
+} from '@conclave/core'
+import { eventually } from '@conclave/testing'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { serviceScene, textOf } from './service-scene.ts'
+
+const POST = { method: 'POST' }
+
+test('fetchLeader - waiting calls leave a resigning leader alone, and reach its successor', async () => {
+  const scene = await serviceScene()
+  const a = await scene.instance('a', ({ shop }) => shop.asLeader(() => 'a'))
+  const stop = new AbortController()
+  await new Promise(resolve => void a.shop.lead(resolve, { signal: stop.signal }))
+  const b = await scene.instance('b')
+  void b.shop.lead()
+  const finish = await new Promise<() => void>(
+    resolve => void a.shop.asLeader(() => new Promise<void>(resolve)),
+  )
+  stop.abort()
+  const first = b.shop.fetchLeader('/first', POST)
+  await eventually(() => a.seen.length >= 2)
+  const calls = Array.from({ length: 200 }, () => b.shop.fetchLeader('/', POST))
+  await eventually(() => a.seen.includes('POST /'))
+  finish()
+  expect(new Set(await Promise.all([first, ...calls].map(textOf)))).toEqual(new Set(['b']))
+  expect(a.seen.length).toBeLessThan(100)
+})
+
+test('fetchLeader - without a server, a new call fails at once only in a crowded replica', async () => {
+  const links = await acceptAgentLinks({ onMessage() {}, onClose() {} })
+  onTestFinished(() => links.close(0))
+  vi.stubEnv(AGENT_LINK_VARIABLE, links.address).stubEnv(AGENT_VERDICTS_VARIABLE, '1')
+  onTestFinished(() => void vi.unstubAllEnvs())
+  const setCrowded = async (isCrowded: boolean): Promise<void> => {
+    links.publish({ state: 'ready', isVouched: true, isCrowded })
+    await awaitAgentVerdict()
+    await eventually(() => agentVerdict()?.isCrowded === isCrowded)
+  }
+  const scene = await serviceScene()
+  const cluster = await scene.connect()
+  const call = () => cluster.service('shop').fetchLeader('/', { ...POST, timeoutMs: 10 })
+  await setCrowded(true)
+  await expect(call()).rejects.toMatchObject({ name: 'TimeoutError' })
+  await scene.server.close()
+  await eventually(() => cluster.zk.state !== 'connected')
+  await expect(call()).rejects.toMatchObject({ code: 'SERVICE_UNAVAILABLE', outcome: 'not-applied' })
+  await setCrowded(false)
+  await expect(call()).rejects.toThrow('longer than 10 ms; no coordination server can be reached')
+})
