@@ -35,4 +35,6 @@ app.get('/version', () => 'version 1')
 
 await app.listen({ host: await reachableAddress(cluster.zk), port: Number(process.env['PORT'] ?? 0) })
 await shop.register(app.server)
-await shop.lead(({ fencingToken }) => console.log(`${process.pid} leads in term ${fencingToken}`))
+await shop.lead(({ fencingToken }) => console.log(`${process.pid} leads in term ${fencingToken}`), {
+  preferReady: true,
+})

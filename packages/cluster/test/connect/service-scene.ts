@@ -20,7 +20,7 @@ export async function serviceScene() {
   const instance = async (
     id: string,
     handle: (context) => unknown = () => id,
-    { noticeMs = 0, ...options } = {},
+    { noticeMs = 0, health = undefined, ...options } = {},
   ) => {
     const cluster = await connect(options)
     const shop = cluster.service('shop')
@@ -33,7 +33,7 @@ export async function serviceScene() {
       )
     })
     onTestFinished(() => http.close().closeAllConnections())
-    const registration = await shop.register(http.listen(0, '127.0.0.1'), { id, noticeMs })
+    const registration = await shop.register(http.listen(0, '127.0.0.1'), { id, noticeMs, health })
     return {
       ...{ cluster, shop, http, seen, registration },
       untilLeading: () => new Promise(resolve => void shop.lead(resolve)),

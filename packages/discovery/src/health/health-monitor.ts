@@ -26,6 +26,8 @@ export interface Health {
   readonly problem: string | undefined
 }
 
+export const DEFAULT_INTERVAL_MS = 5_000
+
 /** The pause after the first check in milliseconds. */
 const FIRST_PAUSE_MS = 100
 
@@ -35,6 +37,18 @@ const OPTIONS: OptionNames<HealthOptions> = {
   timeoutMs: true,
   failuresToRemove: true,
   successesToRestore: true,
+}
+
+const checkListeners = new WeakMap<HealthOptions, Set<() => void>>()
+
+/**
+ * Calls the listener after each check of each monitor with these options. A registration's `health` event comes only at its
+ * thresholds. Returns a function that removes the listener.
+ */
+export function onCheckWith(options: HealthOptions, listener: () => void): () => void {
+  const listeners = checkListeners.get(options) ?? new Set()
+  checkListeners.set(options, listeners.add(listener))
+  return () => void listeners.delete(listener)
 }
 
 /** Runs health checks periodically until it is closed. @internal */
@@ -56,9 +70,10 @@ export class HealthMonitor {
     checkOptions('health', options, OPTIONS)
     this.#platform = platform
     this.#checks = [options.check].flat()
-    this.#intervalMs = options.intervalMs ?? 5_000
+    this.#intervalMs = options.intervalMs ?? DEFAULT_INTERVAL_MS
     this.#timeoutMs = options.timeoutMs ?? 2_000
     this.#machine = new HealthMachine(options)
+    this.#events.on('checked', () => checkListeners.get(options)?.forEach(listener => listener()))
   }
 
   /** The latest health status. */

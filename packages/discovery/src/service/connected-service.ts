@@ -24,6 +24,7 @@ import type { Registration } from '../registration.ts'
 import { PROVIDER_OPTIONS, ServiceRegistry } from '../service-registry.ts'
 import { DrainingServer } from './draining-server.ts'
 import { LeaderRoute } from './leader-route.ts'
+import { OwnReadiness } from './own-readiness.ts'
 import { addressOfServer } from './server-address.ts'
 import { ServiceLeader } from './service-leader.ts'
 import type {
@@ -76,7 +77,7 @@ export class ConnectedService implements Service {
     this.#zk = zk
     this.#options = providerOptions
     this.#registry = new ServiceRegistry(zk, basePath, { format })
-    this.#leader = new ServiceLeader(zk, election, this.name)
+    this.#leader = new ServiceLeader(zk, { election, instances: path }, this.name)
     this.#route = new LeaderRoute(zk, election, this.name)
   }
 
@@ -96,7 +97,8 @@ export class ConnectedService implements Service {
       { ...description, ...address, serviceName: this.name },
       { server: draining, noticeMs, signal, timeoutMs },
     )
-    this.#leader.candidacy = { address: registration.instance, noticeMs }
+    const readiness = new OwnReadiness(registration, description.health)
+    this.#leader.candidacy = { address: registration.instance, noticeMs, readiness }
     return registration
   }
 
@@ -124,7 +126,9 @@ export class ConnectedService implements Service {
   ): Promise<void> {
     if (typeof work !== 'function')
       throw new UsageError('lead takes a function first: write lead(undefined, options) to pass only options')
-    checkOptions('lead', options, { signal: true, drainTimeoutMs: true })
+    checkOptions('lead', options, { signal: true, drainTimeoutMs: true, preferReady: true })
+    if (options.preferReady !== undefined && typeof options.preferReady !== 'boolean')
+      throw new UsageError('preferReady must be true or false')
     checkDuration('drainTimeoutMs', options.drainTimeoutMs)
     await this.#leader.lead(work, options)
   }

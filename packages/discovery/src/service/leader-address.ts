@@ -10,6 +10,16 @@ export function encodeAddress({ address, port, sslPort }: Address): string {
   return JSON.stringify({ address, port, sslPort })
 }
 
+/** A candidate with `preferReady` shows its first failed check or its trial here, because the registry still lists it then. */
+export function encodeCandidate({ address, port, sslPort }: Address, isReady: boolean): string {
+  return JSON.stringify({ address, port, sslPort, unready: isReady ? undefined : true })
+}
+
+export function isMarkedUnready(data: Uint8Array | null): boolean {
+  const record = parseJson(data)
+  return isRecord(record) && record['unready'] === true
+}
+
 /** Returns `undefined` for the data of other candidates. */
 export function decodeAddress(data: Uint8Array | null): Address | undefined {
   const record = parseJson(data)

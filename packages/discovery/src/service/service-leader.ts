@@ -1,41 +1,42 @@
 import { shutdownOf, type ZooKeeper } from '@conclave/client'
-import { ClosedError, deferred, orAborted, sleep, UsageError, type Timer } from '@conclave/core'
-import { ApplicationElection, LeaseEndedError, type Leadership } from '@conclave/recipes'
+import { ClosedError, orAborted, sleep, UsageError, type Timer } from '@conclave/core'
+import { ApplicationElection, type Leadership } from '@conclave/recipes'
 import { NotLeaderError, ServiceUnavailableError } from '../errors.ts'
 import type { Address } from '../provider/service-request.ts'
-import { encodeAddress, senderOf } from './leader-address.ts'
+import { serveUntilHandover } from './handover.ts'
+import { encodeCandidate, senderOf } from './leader-address.ts'
+import type { OwnReadiness } from './own-readiness.ts'
+import type { ServicePaths } from './ready-candidates.ts'
 import type { ServiceLeadOptions } from './service.ts'
+import { Term, type Work } from './term.ts'
 
 interface Candidacy {
   readonly address: Address
   readonly noticeMs: number
+  readonly readiness: OwnReadiness
 }
-
-interface Term {
-  readonly leadership: Leadership
-  /** Aborts when the term admits no more requests. */
-  readonly ending: AbortController
-  readonly requests: Set<Promise<unknown>>
-}
-
-type Work = (leadership: Leadership) => unknown
 
 /**
  * Campaigns for a service, and admits requests while it leads. It resigns in the first step of a shutdown, while its port is
- * still open. It first finishes the admitted requests, so they never overlap those of the next leader.
+ * still open. It first waits for its work and the admitted requests. Only those that outlast `drainTimeoutMs` overlap the next leader.
  */
 export class ServiceLeader {
   /** Set once the instance has registered. */
   candidacy: Candidacy | undefined
   readonly #zk: ZooKeeper
+  readonly #paths: ServicePaths
   readonly #path: string
   readonly #name: string
   #isCampaigning = false
+  /** Set from the win until the leadership may be released. A winner that passes the lead on never serves this term. */
+  #elected: Term | undefined
+  /** Set while the term is served. */
   #term: Term | undefined
 
-  constructor(zk: ZooKeeper, path: string, name: string) {
+  constructor(zk: ZooKeeper, paths: ServicePaths, name: string) {
     this.#zk = zk
-    this.#path = path
+    this.#paths = paths
+    this.#path = paths.election
     this.#name = name
   }
 
@@ -48,27 +49,42 @@ export class ServiceLeader {
       throw new UsageError(
         `await register before lead, because the callers of ${this.#name} need its leader's address`,
       )
-    const { address, noticeMs } = this.candidacy
+    const { address, noticeMs, readiness } = this.candidacy
     const shutdown = shutdownOf(this.#zk)
     const { clock } = shutdown.settings
-    const { signal, drainTimeoutMs = shutdown.settings.drainTimeoutMs } = options
+    const { signal, preferReady = false, drainTimeoutMs = shutdown.settings.drainTimeoutMs } = options
     if (signal?.aborted === true || shutdown.endsProcess) return
     if (shutdown.hasBegun('leave')) throw new ClosedError(`the connection of the service ${this.#name}`)
     if (this.#isCampaigning) throw new UsageError(`this connection is already a candidate for ${this.#name}`)
     // The election's own stop would abort the signal of the admitted requests, so it comes only after them.
     const resign = new AbortController()
     let draining: Timer | undefined
+    const stopping = new AbortController()
     const stop = (reason: 'closed' | 'released'): void => {
-      if (this.#term === undefined) return resign.abort()
+      if (this.#elected === undefined) return resign.abort()
       draining ??= clock.setTimer(drainTimeoutMs, () => resign.abort())
-      this.#term.ending.abort(new LeaseEndedError(`the leadership of ${this.#path}`, reason))
+      this.#elected.end(reason)
+      stopping.abort()
+    }
+    const handover = {
+      zk: this.#zk,
+      paths: this.#paths,
+      readiness,
+      drainTimeoutMs,
+      stopping: stopping.signal,
     }
     const serve = async (leadership: Leadership): Promise<void> => {
-      await this.#serveTerm(leadership, work)
+      const term = new Term(this.#zk, this.#path, leadership)
+      const serveTerm = (): Promise<void> => this.#serveTerm(term, work)
+      this.#elected = term
+      try {
+        await (preferReady ? serveUntilHandover(handover, term, serveTerm) : serveTerm())
+      } finally {
+        if (this.#elected === term) this.#elected = undefined
+      }
       if (draining !== undefined) resign.abort()
     }
-    const election = new ApplicationElection(this.#zk, this.#path, { data: encodeAddress(address) })
-    const leading = election.lead(serve, { signal: resign.signal, drainTimeoutMs: 0 })
+    const leading = this.#campaign(address, preferReady ? readiness : undefined, serve, resign.signal)
     const forget = shutdown.add('leave', async () => {
       stop('closed')
       await leading.catch(() => {})
@@ -81,6 +97,7 @@ export class ServiceLeader {
       await leading
     } finally {
       this.#isCampaigning = false
+      this.#elected = undefined
       this.#term = undefined
       draining?.cancel()
       forget()
@@ -95,12 +112,10 @@ export class ServiceLeader {
   async admit<Result>(work: (leadership: Leadership) => Result | Promise<Result>): Promise<Result> {
     if (typeof work !== 'function') throw new UsageError('asLeader needs a function')
     const term = this.#term
-    if (term === undefined || term.ending.signal.aborted || !term.leadership.isHeld())
+    if (term?.isAdmitting !== true)
       throw new NotLeaderError(this.#name, this.candidacy && senderOf(this.#path, this.candidacy.address))
-    const finished = deferred()
-    term.requests.add(finished.promise)
     try {
-      return await work(term.leadership)
+      return await term.track(() => work(term.leadership))
     } catch (cause) {
       if (!(cause instanceof NotLeaderError)) throw cause
       // This request has started, so its caller must not repeat it.
@@ -108,33 +123,48 @@ export class ServiceLeader {
         outcome: 'unknown',
         cause,
       })
-    } finally {
-      term.requests.delete(finished.promise)
-      finished.resolve()
     }
   }
 
-  async #serveTerm(leadership: Leadership, work: Work): Promise<void> {
-    if (!leadership.isHeld()) return
-    const term: Term = { leadership, ending: new AbortController(), requests: new Set() }
-    const { signal } = term.ending
-    const ended = new Promise(resolve => signal.addEventListener('abort', resolve))
-    leadership.signal.addEventListener('abort', () => term.ending.abort(leadership.signal.reason))
+  async #serveTerm(term: Term, work: Work): Promise<void> {
     this.#term = term
     try {
-      await work({ ...leadership, signal })
-      await ended
-    } catch (error) {
-      if (!signal.aborted) throw error
+      await term.serve(work)
     } finally {
-      term.ending.abort()
-      await orAborted(Promise.all(term.requests), leadership.signal).catch(() => {
-        if (term.requests.size > 0)
-          shutdownOf(this.#zk).warn('a leadership ends before its requests have finished', {
-            path: this.#path,
-          })
-      })
       if (this.#term === term) this.#term = undefined
+    }
+  }
+
+  /**
+   * Campaigns until `signal` aborts. With `readiness`, a waiting candidate queues again whenever it becomes ready or unready.
+   * That publishes its new data, and wakes the leader, which watches the line.
+   */
+  async #campaign(
+    address: Address,
+    readiness: OwnReadiness | undefined,
+    serve: (leadership: Leadership) => Promise<void>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const isReady = (): boolean => readiness === undefined || readiness.current.state === 'ready'
+    let wasReady = isReady()
+    const data = (): string => {
+      wasReady = isReady()
+      return encodeCandidate(address, wasReady)
+    }
+    const election = new ApplicationElection(this.#zk, this.#path, { data })
+    let entry: AbortController | undefined
+    const withdraw = (): void => entry?.abort()
+    const offReadiness = readiness?.onChange(() => {
+      if (this.#elected === undefined && isReady() !== wasReady) withdraw()
+    })
+    signal.addEventListener('abort', withdraw)
+    try {
+      do {
+        entry = new AbortController()
+        await election.lead(serve, { signal: entry.signal, drainTimeoutMs: 0 })
+      } while (entry.signal.aborted && !signal.aborted)
+    } finally {
+      offReadiness?.()
     }
   }
 }

@@ -26,8 +26,16 @@ export interface ServiceRegisterOptions<Payload = null>
 export interface ServiceLeadOptions {
   /** Stops campaigning. A leader resigns as in a graceful shutdown. */
   readonly signal?: AbortSignal | undefined
-  /** How long a resigning leader waits for its functions, in milliseconds. Default: the connection's `drainTimeoutMs`. */
+  /**
+   * How long a resigning leader waits for its functions, in milliseconds. A function that takes longer overlaps the next
+   * leader. Default: the connection's `drainTimeoutMs`.
+   */
   readonly drainTimeoutMs?: number | undefined
+  /**
+   * Whether this replica leads only while it is ready, or no other candidate is. It is unready while the health check of
+   * `register` or the `--check` of its agent fails. A leader then hands over after one check interval. Default `false`.
+   */
+  readonly preferReady?: boolean | undefined
 }
 
 /** The options of a service's `fetch`, `fetchAll` and `fetchLeader`. */
@@ -71,7 +79,7 @@ export interface Service {
   lead(work?: (leadership: Leadership) => unknown, options?: ServiceLeadOptions): Promise<void>
   /**
    * Calls the function if this process leads, and otherwise rejects with `NotLeaderError`. A graceful shutdown keeps the leadership
-   * until the function has returned. A frozen process can resume the function after its term, so pass `fencingToken` to your storage.
+   * until the function has returned, for at most `drainTimeoutMs`. A frozen process can resume the function after its term, so pass `fencingToken` to your storage.
    * Put the whole request handler inside one call, because `fetchLeader` repeats the request after that error.
    */
   asLeader<Result>(work: (leadership: Leadership) => Result | Promise<Result>): Promise<Result>

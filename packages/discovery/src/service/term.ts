@@ -1,0 +1,80 @@
+import { shutdownOf, type ZooKeeper } from '@conclave/client'
+import { deferred, orAborted } from '@conclave/core'
+import { LeaseEndedError, type Leadership } from '@conclave/recipes'
+
+export type Work = (leadership: Leadership) => unknown
+
+/** The time in which a service's leader runs its work and admits requests. */
+export class Term {
+  readonly leadership: Leadership
+  readonly #zk: ZooKeeper
+  readonly #election: string
+  /** Aborts when the term admits no more requests. */
+  readonly #ending = new AbortController()
+  readonly #requests = new Set<Promise<unknown>>()
+  readonly #finished = deferred()
+
+  constructor(zk: ZooKeeper, election: string, leadership: Leadership) {
+    this.#zk = zk
+    this.#election = election
+    this.leadership = leadership
+  }
+
+  get isAdmitting(): boolean {
+    return !this.#ending.signal.aborted && this.leadership.isHeld()
+  }
+
+  /** Resolves when the term has ended, and its work and requests have finished. Rejects if the work fails before the end. */
+  async serve(work: Work): Promise<void> {
+    const { leadership } = this
+    const { signal } = this.#ending
+    const ended = new Promise(resolve => signal.addEventListener('abort', resolve))
+    leadership.signal.addEventListener('abort', () => this.#ending.abort(leadership.signal.reason))
+    try {
+      if (!this.isAdmitting) return
+      await work({ ...leadership, signal })
+      await ended
+    } catch (error) {
+      if (!signal.aborted) throw error
+    } finally {
+      this.#ending.abort()
+      await orAborted(Promise.all(this.#requests), leadership.signal).catch(() => {
+        if (this.#requests.size > 0) this.#warn('a leadership ends before its requests have finished')
+      })
+      this.#finished.resolve()
+    }
+  }
+
+  /** The term does not finish before this request. */
+  async track<Result>(request: () => Result | Promise<Result>): Promise<Result> {
+    const finished = deferred()
+    this.#requests.add(finished.promise)
+    try {
+      return await request()
+    } finally {
+      this.#requests.delete(finished.promise)
+      finished.resolve()
+    }
+  }
+
+  /** Declines new requests, and aborts the signal of the work. The admitted requests keep their leadership. */
+  end(reason: 'closed' | 'released'): void {
+    this.#ending.abort(new LeaseEndedError(`the leadership of ${this.#election}`, reason))
+  }
+
+  /** Ends the term. Resolves when it has finished, or after `timeoutMs`. */
+  async drain(timeoutMs: number): Promise<void> {
+    this.end('released')
+    const overdue = deferred()
+    const timer = shutdownOf(this.#zk).settings.clock.setTimer(timeoutMs, () => {
+      this.#warn('a leader hands over before its functions have returned')
+      overdue.resolve()
+    })
+    await Promise.race([this.#finished.promise, overdue.promise])
+    timer.cancel()
+  }
+
+  #warn(message: string): void {
+    shutdownOf(this.#zk).warn(message, { path: this.#election })
+  }
+}
