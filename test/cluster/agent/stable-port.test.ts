@@ -194,8 +194,7 @@ test('stable port - logs its last failures at a stop', async () => {
   const { agent: start } = await open()
   const listen = { port: await freePort() }
   const lines: unknown[] = []
-  const agent = await start(['true'], {
-    nodes: 0,
+  const agent = await start(['node', '-e', HANG], {
     listen,
     logger: { log: (...line) => void lines.push(line) },
   })

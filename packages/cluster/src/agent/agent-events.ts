@@ -1,5 +1,5 @@
-import type { HealerDecision } from './healer-machine.ts'
-import type { NodeExit } from './node-process.ts'
+import type { HealerDecision } from './supervisor/healer-machine.ts'
+import type { NodeExit } from './process/node-process.ts'
 
 /** One place of an agent, and the node in it. */
 export interface AgentNode {

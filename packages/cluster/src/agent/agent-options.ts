@@ -2,8 +2,8 @@ import { checkOptions, UsageError, type OptionNames } from '@conclave/core'
 import type { HealthOptions } from '@conclave/discovery'
 import { checkProgramName } from '../base/znodes/program-records.ts'
 import type { ClusterOptions } from '../connect/options.ts'
-import type { HealerOptions } from './healer-machine.ts'
-import type { NodeCommand, NodeProgram } from './node-process.ts'
+import type { HealerOptions } from './supervisor/healer-machine.ts'
+import type { NodeCommand, NodeProgram } from './process/node-process.ts'
 import { checkStablePort, type OpenStablePort, type StablePortOptions } from './stable-port.ts'
 
 /** The options of every agent. The connection options apply to the agent's own session. */
@@ -25,6 +25,12 @@ export interface AgentSettings extends ClusterOptions {
   readonly health?:
     | ((copy: { readonly place: number; readonly port: number }) => HealthOptions | Promise<HealthOptions>)
     | undefined
+  /**
+   * Keeps replicas that fail their checks while none on this host is ready, for example during a database outage. They then still
+   * get the requests of `listen`, and each stays until its successor passes. Do not set this for a program that is healthy only while
+   * it leads or holds a lock. Default `false`.
+   */
+  readonly failOpen?: boolean | undefined
   /** Each copy gets a free port from the first to the last. Default: any free port. */
   readonly ports?: readonly [first: number, last: number] | undefined
   /**
@@ -56,6 +62,7 @@ const OPTIONS: OptionNames<AgentOptions & CommandAgentOptions> = {
   graceMs: true,
   healing: true,
   health: true,
+  failOpen: true,
   ports: true,
   overlap: true,
   command: true,

@@ -1,5 +1,5 @@
-// An agent keeps copies of one program alive on its host. `HealerMachine` decides when they start, and `Replicas` runs them. Each
-// `Copy` watches its own processes. This file connects them to the cluster, which sets their number and asks for restarts.
+// An agent keeps replicas of one program alive on its host. The machines in `supervisor` decide, and `Replicas` executes their
+// effects on the processes in `process`. This file connects them to the cluster, which sets their number and asks for restarts.
 
 import { setMaxListeners } from 'node:events'
 import { availableParallelism, hostname } from 'node:os'
@@ -25,30 +25,34 @@ import { sessionOptions } from '../connect/options.ts'
 import { warnOfUnusedByAgent } from '../connect/unused-options.ts'
 import { FleetView } from '../operations/fleet/fleet-view.ts'
 import {
+  restartFailed,
   serveRestarts,
   trialOf,
   type RestartAnswer,
   type AgentRestartOptions,
 } from '../operations/fleet/restart-request.ts'
-import { isSpared, shareOf, type FleetState, type ListedAgent } from '../operations/fleet/shares.ts'
+import {
+  isSpared,
+  readinessElsewhere,
+  shareOf,
+  type FleetState,
+  type ListedAgent,
+} from '../operations/fleet/shares.ts'
 import { encodeAgentRecord, type StoredAgent } from '../base/members/agent-record.ts'
 import { ensureCluster } from '../base/znodes/access.ts'
 import { decodePlan, NO_PLAN } from '../base/znodes/fleet-records.ts'
 import { ClusterLayout } from '../base/znodes/layout.ts'
 import type { AgentEvents, AgentNode } from './agent-events.ts'
 import { checkAgentOptions, type AgentOptions, type CommandAgentOptions } from './agent-options.ts'
-import { CopyPorts, findListener } from './copy-ports.ts'
-import type { CopySessions } from './copy-sessions.ts'
-import { MEMORY_INTERVAL_MS, MemoryLimit } from './memory-limit.ts'
-import { isCommand } from './node-process.ts'
+import { isCommand } from './process/node-process.ts'
+import { findListener, ReplicaPorts } from './process/replica-ports.ts'
+import type { ReplicaSessions } from './process/replica-sessions.ts'
 import { Replicas } from './replicas.ts'
-import { StartTimeout } from './readiness.ts'
-import { RollingRestart } from './rolling-restart.ts'
 import type { StablePort } from './stable-port.ts'
-import { USAGE_INTERVAL_MS, UsageMeter } from './usage-meter.ts'
+import { MEMORY_INTERVAL_MS, USAGE_INTERVAL_MS, UsageMeter } from './usage-meter.ts'
 
 /**
- * Starts an agent, which keeps `nodes` copies of `command` or `program` alive on this host. It closes the sessions of each copy
+ * Starts an agent, which keeps `nodes` replicas of `command` or `program` alive on this host. It closes the sessions of each replica
  * that dies, so that the others need not wait for the session timeout. Resolves when the agent is registered in the cluster.
  */
 export async function startAgent(options: AgentOptions | CommandAgentOptions): Promise<Agent> {
@@ -70,31 +74,30 @@ export class Agent {
   readonly #platform: Platform
   readonly #logger: Logger
   readonly #layout: ClusterLayout
-  readonly #places: Replicas
-  readonly #ports: CopyPorts
-  readonly #startTimeout: StartTimeout
+  readonly #replicas: Replicas
   readonly #usage: UsageMeter
   readonly #lifecycle = new Lifecycle('the agent')
   /** Aborts when `close` begins. */
   readonly #closing = new AbortController()
-  /** Aborts when all copies have ended. */
+  /** Aborts when all replicas have ended. */
   readonly #closed = new AbortController()
-  /** How many copies this agent keeps alive while the cluster has no target. */
+  /** How many replicas this agent keeps alive while the cluster has no target. */
   #ownSize = 0
-  /** How many copies the cluster wants here. */
+  /** How many replicas the cluster wants here. */
   #plannedSize: number | undefined
+  /** The agent runs nothing until it has read the plan. */
+  #awaitsPlan = false
   #drained: readonly string[] = []
   #zk: ZooKeeper | undefined
   /** The agent's znode in the cluster. */
   #registration: PersistentNode | undefined
-  /** Set if the copies need not be nodes. There may be no leader then, so the agent computes its own share. */
+  /** Set if the replicas need not be nodes. There may be no leader then, so the agent computes its own share. */
   #fleet: FleetView | undefined
   /** Set while autoscaling leaves this agent alone. */
   #spared: { readonly self: ListedAgent; readonly state: FleetState } | undefined
   #stablePort: StablePort | undefined
   #publishedRecord: string | undefined
   #hasOldLeader = false
-  #lastRestart: Promise<unknown> = Promise.resolve()
   #restartAnswer: RestartAnswer | undefined
 
   constructor(options: AgentOptions | CommandAgentOptions) {
@@ -107,36 +110,34 @@ export class Agent {
     warnOfUnusedByAgent(options, logger)
     this.#logger = withFields(logger, { agent: this.id })
     this.#layout = new ClusterLayout(options.cluster ?? 'default')
-    // Allow any number of listeners, because the agent ends the sessions of many copies at once.
+    // Allow any number of listeners, because the agent ends the sessions of many replicas at once.
     setMaxListeners(0, this.#closed.signal)
-    this.#ports = new CopyPorts(options.ports)
-    this.#startTimeout = new StartTimeout(options.healing?.startTimeoutMs)
     this.#usage = new UsageMeter(this.#platform.clock)
-    this.#places = new Replicas({
+    this.#replicas = new Replicas({
       options,
       cluster: this.#layout.cluster,
       platform: this.#platform,
       logger: this.#logger,
       folder: new WorkingFolder(),
-      ports: this.#ports,
-      startTimeout: this.#startTimeout,
+      ports: new ReplicaPorts(options.ports),
       findListener: port => findListener(port, this.#zk?.localAddress),
       stablePort: () => this.#stablePort,
-      hasServers: () => this.#zk?.state === 'connected',
       endSessions: sessions => this.#endSessions(sessions),
       onChange: () => this.#onChange(),
     })
   }
 
-  /** Starts the copies, and resolves when the agent is registered. */
+  /** Starts the replicas, and resolves when the agent is registered. */
   async start(signal?: AbortSignal): Promise<void> {
     this.#lifecycle.start()
     const { listen, openStablePort, name } = this.#options
     if (listen !== undefined)
-      this.#stablePort = await this.#unlessClosed(openStablePort!(listen, this.#logger, () => {}))
+      this.#stablePort = await this.#unlessClosed(
+        openStablePort!(listen, this.#logger, event => this.#replicas.onPortEvent(event)),
+      )
     void this.#watchUsage()
     // A command must not run on a drained host. Nodes get no work there, so they start at once.
-    if (isCommand(this.#options)) this.#plannedSize = 0
+    this.#awaitsPlan = isCommand(this.#options)
     this.scale(this.#options.nodes)
     const connecting = ZooKeeper.connect(this.#options.connect, {
       ...sessionOptions(this.#options),
@@ -147,6 +148,10 @@ export class Agent {
     })
     const zk = await this.#unlessClosed(connecting)
     this.#zk = zk
+    const tellConnection = (): void =>
+      this.#replicas.step({ type: 'connection', hasServers: zk.state === 'connected' })
+    zk.on('state', tellConnection)
+    tellConnection()
     await orAborted(this.#register(zk), signal)
     if (isCommand(this.#options) || name !== undefined) await orAborted(this.#followFleet(zk), signal)
     else this.#followPlan(zk).catch(this.#warn('the agent cannot follow the plan'))
@@ -156,7 +161,7 @@ export class Agent {
       restart: options => this.restart(options),
       answer: answer => ((this.#restartAnswer = answer), this.#onChange()),
     }).catch(this.#warn('the agent cannot take requests to restart'))
-    await Promise.all(this.#places.running.map(({ spawned }) => spawned))
+    await Promise.all([...this.#replicas.processes.values()].map(({ spawned }) => spawned))
   }
 
   async #unlessClosed<Resource extends { close(): Promise<void> }>(
@@ -169,24 +174,16 @@ export class Agent {
   }
 
   async #watchUsage(): Promise<void> {
-    const { maxMemoryBytes: maxBytes } = this.#options
     const { signal } = this.#closing
-    const limit =
-      maxBytes === undefined
-        ? undefined
-        : new MemoryLimit(this.#places, {
-            maxBytes,
-            logger: this.#logger,
-            clock: this.#platform.clock,
-            replaceBeside: (copy, problem) =>
-              this.#enqueueRestart(() => this.#newRestart({ trialMs: 0 }).replaceBeside(copy, problem)),
-          })
-    const intervalMs = limit === undefined ? USAGE_INTERVAL_MS : MEMORY_INTERVAL_MS
-    for (let pauseMs = MEMORY_INTERVAL_MS; ; pauseMs = intervalMs) {
+    const hasLimit = this.#options.maxMemoryBytes !== undefined
+    for (let pauseMs = MEMORY_INTERVAL_MS; ; pauseMs = hasLimit ? MEMORY_INTERVAL_MS : USAGE_INTERVAL_MS) {
       await sleep(this.#platform.clock, pauseMs, signal).catch(() => {})
       if (signal.aborted) return
-      const memory = await this.#usage.sample(this.#places.running)
-      limit?.enforce(memory)
+      const live = [...this.#replicas.processes].flatMap(([{ id, process, state }, { family }]) =>
+        process?.pid === undefined || state === 'exited' ? [] : [[id, family!] as const],
+      )
+      const memory = await this.#usage.sample(new Map(live))
+      if (hasLimit) this.#replicas.step({ type: 'measured', memory })
       this.#onChange()
     }
   }
@@ -232,7 +229,9 @@ export class Agent {
       const self = state.agents.find(({ agentId }) => agentId === this.id)
       if (self === undefined) return
       this.#spared = isSpared(self, state.settings.target) ? { self, state } : undefined
-      this.#plan(shareOf(self, this.size, state, this.#ownSize), state.settings.drained)
+      const share = shareOf(self, this.size, state, this.#ownSize)
+      this.#replicas.step({ type: 'fleet', ...readinessElsewhere(self, share, state) })
+      this.#plan(share, state.settings.drained)
     }, this.#warn('the settings of the fleet are not applied'))
     this.#onChange()
   }
@@ -251,101 +250,88 @@ export class Agent {
   }
 
   #plan(size: number | undefined, drained: readonly string[]): void {
-    if (size === this.#plannedSize && drained.join('\n') === this.#drained.join('\n')) return
+    if (!this.#awaitsPlan && size === this.#plannedSize && drained.join('\n') === this.#drained.join('\n'))
+      return
+    this.#awaitsPlan = false
     this.#plannedSize = size
     this.#drained = drained
-    this.#places.desire(this.size, drained)
+    this.#desire()
   }
 
-  /** How many copies the agent keeps alive. */
+  #desire(): void {
+    if (this.#awaitsPlan) return
+    this.#replicas.step({
+      type: 'desired',
+      count: this.size,
+      vacant: this.#replicas.views.placesNamed(this.#drained),
+    })
+    this.#onChange()
+  }
+
+  /** How many replicas the agent keeps alive. */
   get size(): number {
-    return this.#plannedSize ?? this.#ownSize
+    return this.#awaitsPlan ? 0 : (this.#plannedSize ?? this.#ownSize)
   }
 
   /**
-   * Changes how many copies the agent keeps alive. Surplus copies leave gracefully. If the cluster has a target
+   * Changes how many replicas the agent keeps alive. Surplus replicas leave gracefully. If the cluster has a target
    * (`Cluster.scale`), `size` applies only after the target is removed. An unnamed service under a range is exempt.
    */
   scale(size: number): void {
     if (!Number.isSafeInteger(size) || size < 0) throw new UsageError(`an agent cannot run ${size} nodes`)
     this.#ownSize = size
     if (this.#spared !== undefined) this.#plannedSize = shareOf(this.#spared.self, size, this.#spared.state)
-    this.#places.desire(this.size, this.#drained)
+    this.#desire()
   }
 
   /**
-   * Replaces one copy at a time, leaders last. Each new copy must be up and stay healthy for `trialMs`.
-   * Otherwise the call rejects with the code `RESTART_FAILED`, and the remaining copies keep running.
+   * Replaces one replica at a time, leaders last. Each new replica must be up and stay healthy for `trialMs`.
+   * Otherwise the call rejects with the code `RESTART_FAILED`, and the remaining replicas keep running.
    */
   restart(options: AgentRestartOptions = {}): Promise<void> {
-    const restarting = this.#enqueueRestart(() => this.#restart(options), options.signal)
+    const restarting = this.#restart(options)
     restarting.catch(this.#warn('a restart has failed'))
-    return restarting
-  }
-
-  /** Restarts take turns. If two replaced the same copy, the slower restart would stop the successor without an overlap. */
-  #enqueueRestart(run: () => Promise<void>, signal?: AbortSignal): Promise<void> {
-    const restarting = orAborted(this.#lastRestart, signal).then(run)
-    this.#lastRestart = Promise.allSettled([this.#lastRestart, restarting]).then(() => {})
     return restarting
   }
 
   async #restart(options: AgentRestartOptions): Promise<void> {
     checkOptions('restart', options, { trialMs: true, signal: true })
-    await this.#newRestart(options)
-      .run()
-      .catch((error: unknown) => {
-        if (!this.#closing.signal.aborted) throw error
-      })
-    this.#places.history.onDeployed()
-    this.#onChange()
-  }
-
-  #newRestart(options: AgentRestartOptions): RollingRestart {
-    const closing = this.#closing.signal
-    return new RollingRestart(this.#places, {
-      clock: this.#platform.clock,
-      trialMs: trialOf(options),
-      startTimeoutMs: this.#startTimeout.ms,
-      isListening: async port => (await findListener(port, this.#zk?.localAddress)) !== undefined,
-      canOverlap: listens => this.#ports.hasSpare && (this.#options.overlap ?? listens),
-      signal: AbortSignal.any([closing, options.signal ?? closing]),
-    })
+    const failure = await this.#replicas.restart(trialOf(options), options.signal)
+    if (failure !== undefined) throw restartFailed(failure)
   }
 
   /** Every place, in order. */
   nodes(): readonly AgentNode[] {
-    return this.#places.nodes()
+    return this.#replicas.views.nodes()
   }
 
   /**
-   * Sends a signal to all processes of the copy with this `nodeId`. SIGTERM stops the copy in good order instead. Returns
-   * `false` if there is no such copy.
+   * Sends a signal to all processes of the replica with this `nodeId`. SIGTERM stops the replica in good order instead. Returns
+   * `false` if there is no such replica.
    */
   signalCopy(name: string, signal: NodeJS.Signals): boolean {
-    const copy = this.#places.running.find(
-      each => each.state !== 'down' && this.#places.nameOf(each) === name,
-    )
-    if (signal === 'SIGTERM') copy?.stop()
-    else copy?.signal(signal)
-    return copy !== undefined
+    const { processes, views } = this.#replicas
+    const replica = [...processes.keys()].find(each => each.state !== 'exited' && views.nameOf(each) === name)
+    if (replica === undefined) return false
+    if (signal === 'SIGKILL') this.#replicas.tell(replica, { type: 'killedOnPurpose' })
+    if (signal === 'SIGTERM') this.#replicas.tell(replica, { type: 'stop' })
+    else processes.get(replica)!.family?.signal(signal)
+    return true
   }
 
   /** Calls the listener for each event of this name. Returns a function that removes the listener. */
   on<Name extends keyof AgentEvents>(name: Name, listener: (event: AgentEvents[Name]) => void): () => void {
-    return this.#places.events.on(name, listener)
+    return this.#replicas.events.on(name, listener)
   }
 
   /**
-   * Shuts every copy down, by force after `graceMs`, and then closes the agent's own session. The leader ends last, so
+   * Shuts every replica down, by force after `graceMs`, and then closes the agent's own session. The leader ends last, so
    * that it can record the workers' last results.
    */
   close(): Promise<void> {
     return this.#lifecycle.close(async () => {
       this.#closing.abort(new ClosedError('the agent'))
-      // A load balancer tries another host after a refused connection, but passes a 503 on.
-      await this.#stablePort?.stopListening()
-      await this.#places.close()
+      await this.#replicas.close()
       await this.#stablePort?.close()
       this.#closed.abort(new ClosedError('the agent'))
       // The znode of the agent disappears with the session.
@@ -358,7 +344,7 @@ export class Agent {
     return this.close()
   }
 
-  #endSessions(sessions: CopySessions): Promise<boolean> {
+  #endSessions(sessions: ReplicaSessions): Promise<boolean> {
     return sessions.end({
       connect: this.#options.connect,
       session: sessionOptions(this.#options),
@@ -373,7 +359,7 @@ export class Agent {
     if (this.#registration === undefined) return
     if (
       this.#fleet === undefined &&
-      this.#places.running.some(({ isHealthy, member }) => isHealthy && member === undefined)
+      this.#replicas.table.ready.some(({ reports }) => reports.member === undefined)
     )
       this.#followFleet(this.#zk!).catch(this.#warn('the agent cannot follow the plan'))
     const record = this.#record()
@@ -390,11 +376,11 @@ export class Agent {
       pid: process.pid,
       capacity: availableParallelism(),
       nodes: this.nodes().flatMap(({ nodeId }) => nodeId ?? []),
-      copies: this.#places.describe(),
-      furtherNodes: this.#places.furtherNodes(),
+      copies: this.#replicas.describe(),
+      furtherNodes: this.#replicas.views.furtherNodes(),
       runsService: isCommand(this.#options) || this.#fleet !== undefined,
-      onlyServes: this.#places.onlyServes,
-      health: { ...this.#places.health(), ...this.#usage.total },
+      onlyServes: this.#replicas.views.onlyServes,
+      health: { ...this.#replicas.views.health(this.#platform.clock.nowMs()), ...this.#usage.total },
     }
     return encodeAgentRecord(record, this.#restartAnswer)
   }

@@ -1,317 +1,222 @@
-import { deferred, MachineRunner, orAborted, TypedEmitter, uuid } from '@conclave/core'
-import type { CopyInfo, FurtherNode, ProgramHealth } from '../base/members/agent-record.ts'
-import type { AgentEvents, AgentNode } from './agent-events.ts'
-import { USAGE_EXIT_CODE } from './agent-messages.ts'
-import { Copy, describeExit, type CopyContext } from './copy.ts'
-import type { CopySessions } from './copy-sessions.ts'
-import { FailureHistory } from './failure-history.ts'
-import { HealerMachine, type HealerEffect, type HealerEvent } from './healer-machine.ts'
-import { isCommand } from './node-process.ts'
-import { commonStage, sharedStage, Stage } from './readiness.ts'
+import { deferred, MachineRunner, TypedEmitter, uuid, type Deferred } from '@conclave/core'
+import type { CopyInfo } from '../base/members/agent-record.ts'
+import type { AgentEvents } from './agent-events.ts'
+import { isCommand } from './process/node-process.ts'
+import { ReplicaProcess, type ProcessContext } from './process/replica-process.ts'
+import type { ReplicaSessions } from './process/replica-sessions.ts'
+import { ReplicaViews } from './replica-views.ts'
+import type { StablePort, StablePortEvent } from './stable-port.ts'
+import type { ReplicaEvent, ReplicaMachine } from './supervisor/replica-machine.ts'
+import type { ReplicaTable } from './supervisor/replica-table.ts'
+import {
+  SupervisorMachine,
+  type SupervisorEffect,
+  type SupervisorEvent,
+} from './supervisor/supervisor-machine.ts'
 
-/** The agent waits at most this long for the end of a dead copy's sessions. Then it starts the next copy anyway. */
+/** The agent waits at most this long for the end of a dead replica's sessions. Then it starts the next replica anyway. */
 const MAX_HAND_OVER_MS = 1_000
-/** The agent's znode contains the problem of each copy. */
-const MAX_PROBLEM_CHARS = 500
-/** A copy may lead an election for each of many shards. */
-const MAX_LISTED_ELECTIONS = 8
 
-export interface ReplicasOptions extends Omit<CopyContext, 'onChange' | 'onStuck'> {
-  readonly endSessions: (sessions: CopySessions) => Promise<boolean>
+export interface ReplicasOptions extends ProcessContext {
+  readonly stablePort: () => StablePort | undefined
+  readonly endSessions: (sessions: ReplicaSessions) => Promise<boolean>
   readonly onChange: () => void
 }
 
-/** One numbered instance of the program. Its copies follow each other, and users see its number as `place`. */
-interface Replica {
-  readonly copy: Copy
-  readonly restarts: number
-  /** The latest copy here that was up. */
-  lastUp?: Copy | undefined
-  /** How far the next copy must get. It is fixed when `lastUp` begins to end, before others take over its roles. */
-  expected?: Stage | undefined
-  isUnusable?: boolean
-}
-
-/** Runs the copies of an agent as the healer decides. During a restart, a further copy can run beside the copy of a place. */
+/** Executes the effects of the `SupervisorMachine`, and feeds it the events of the processes and of the stable port. */
 export class Replicas {
   readonly events = new TypedEmitter<AgentEvents>()
-  readonly history = new FailureHistory()
+  readonly views: ReplicaViews
+  readonly table: ReplicaTable
   readonly #options: ReplicasOptions
-  readonly #healer: MachineRunner<HealerEvent, HealerEffect>
-  readonly #places = new Map<number, Replica>()
-  /** Each copy from its launch until its `exited` event. */
-  readonly #running = new Set<Copy>()
-  /** The failure of a copy on trial stops a restart, but is no outage. */
-  readonly #installed = new WeakSet<Copy>()
-  readonly #namePrefix: string
-  #count = 0
-  #vacant: readonly number[] = []
-  #hasWorked = false
-  #hasJoined = false
-  #restarts = 0
-  #changed = deferred()
+  readonly #runner: MachineRunner<SupervisorEvent, SupervisorEffect>
+  readonly #processes = new Map<ReplicaMachine, ReplicaProcess>()
+  readonly #closedSessions = new WeakSet<ReplicaMachine>()
+  readonly #restarts = new Map<string, Deferred<string | undefined>>()
+  readonly #closed = deferred()
+  /** Counts the port's openings, so that a late answer to an earlier `closePort` is ignored. */
+  #openings = 0
 
   constructor(options: ReplicasOptions) {
     const { random, clock } = options.platform
+    const { name, listen, failOpen = false, graceMs, overlap, maxMemoryBytes, healing } = options.options
+    const supervisor = new SupervisorMachine(
+      {
+        isCommand: isCommand(options.options),
+        hasStablePort: listen !== undefined,
+        maxReplicas: options.ports.count,
+        failOpen,
+        graceMs,
+        overlap,
+        maxMemoryBytes,
+        healing,
+      },
+      random,
+    )
     this.#options = options
-    this.#namePrefix = `${options.options.name ?? 'copy'}-${uuid(random).slice(0, 6)}-`
-    this.#healer = new MachineRunner(new HealerMachine(random, options.options.healing), clock, {
+    this.table = supervisor.table
+    this.views = new ReplicaViews(supervisor, `${name ?? 'copy'}-${uuid(random).slice(0, 6)}-`)
+    this.#runner = new MachineRunner(supervisor, clock, {
       run: effect => this.#run(effect),
       wakeEvent: () => ({ type: 'woke' }),
     })
   }
 
-  /** The present copy of each place that should have one. */
-  get wanted(): readonly Copy[] {
-    return this.#sorted
-      .map(({ copy }) => copy)
-      .filter(({ place }) => place < this.#count && !this.#vacant.includes(place))
+  /** Each replica from its launch until its `exited` event. */
+  get processes(): ReadonlyMap<ReplicaMachine, ReplicaProcess> {
+    return this.#processes
   }
 
-  /** The copies that take requests. A copy on trial is not among them. */
-  get ready(): readonly Copy[] {
-    return this.wanted.filter(({ isHealthy, route }) => isHealthy && route?.isOpen !== false)
+  step(event: SupervisorEvent): void {
+    this.#runner.step(event)
   }
 
-  get running(): readonly Copy[] {
-    return [...this.#running]
+  tell({ id }: ReplicaMachine, event: ReplicaEvent): void {
+    this.step({ type: 'replica', id, event })
   }
 
-  /** See `StoredAgent.onlyServes`. A program behind a stable port counts as a service before its first copy. */
-  get onlyServes(): boolean {
-    return !this.#hasJoined && (this.#hasWorked || this.#options.options.listen !== undefined)
-  }
-
-  get #sorted(): readonly Replica[] {
-    return [...this.#places.values()].sort((a, b) => a.copy.place - b.copy.place)
-  }
-
-  /** Keeps `count` places. Those whose names are drained stay vacant. */
-  desire(count: number, drained: readonly string[]): void {
-    this.#count = count
-    this.#vacant = drained
-      .filter(name => name.startsWith(this.#namePrefix))
-      .map(name => Number(name.slice(this.#namePrefix.length)))
-    this.#healer.step({ type: 'desired', count, vacant: this.#vacant })
-    this.#notify()
-  }
-
-  /** Stops the copy of this place, and then starts another. */
-  replace(place: number): void {
-    this.#healer.step({ type: 'outdated', place })
-  }
-
-  /** Starts a copy that the healer does not replace. */
-  startBeside(place: number, atLeast: Stage = Stage.runs): Copy {
-    const { lastUp, expected } = this.#places.get(place) ?? {}
-    const common = expected ?? commonStage(this.#stages())
-    // In a new place, a program may wait for the leadership before it listens.
-    const learned = lastUp === undefined ? commonStage([common, Stage.connected]) : common
-    const copy = new Copy(place, () => Math.max(atLeast, learned, this.#sharedStage()) as Stage, {
-      ...this.#options,
-      onChange: () => this.#onChange(copy),
-      onStuck: () => this.#onStuck(copy),
-    })
-    this.#running.add(copy)
-    void this.#follow(copy)
-    return copy
-  }
-
-  /** Makes this the copy of its place. */
-  install(copy: Copy): void {
-    const { lastUp, expected, restarts = -1 } = this.#places.get(copy.place) ?? {}
-    this.#places.set(copy.place, { copy, restarts: restarts + 1, lastUp, expected })
-    this.#installed.add(copy)
-    if (restarts >= 0) this.#restarts++
-    if (copy.wasUp) this.#onChange(copy)
-  }
-
-  /** Resolves when the condition holds after a change of a copy or a place. */
-  async until(condition: () => boolean, signal?: AbortSignal): Promise<void> {
-    while (!condition()) await orAborted(this.#changed.promise, signal)
-  }
-
-  /** The leader ends last, so that it can record the workers' last results. */
-  async close(): Promise<void> {
-    this.#healer.close()
-    for (const copies of [this.running.filter(({ member }) => member?.role !== 'leader'), this.running]) {
-      for (const copy of copies) copy.stop()
-      await this.until(() => !copies.some(copy => this.#running.has(copy)))
-    }
-  }
-
-  nameOf({ member, place, state }: Copy): string {
-    return member === undefined || state === 'down' ? this.#namePrefix + place : member.nodeId
-  }
-
-  nodes(): readonly AgentNode[] {
-    return this.#sorted.map(place => this.#nodeOf(place))
-  }
-
-  /** For the agent's znode. */
   describe(): readonly CopyInfo[] {
-    return [...new Set([...this.#sorted.map(({ copy }) => copy), ...this.#running])].map(copy => {
-      const { place, pid, port, startedAtMs, state, isStopping, member, leads } = copy
-      const restarts = this.#places.get(place)?.restarts ?? 0
-      const known = {
-        name: this.nameOf(copy),
-        place,
-        restarts,
-        problem: copy.problem?.slice(0, MAX_PROBLEM_CHARS),
-      }
-      if (state === 'down')
-        return { ...known, isNode: false, state: this.#vacant.includes(place) ? 'drained' : state }
-      return {
-        ...known,
-        isNode: member !== undefined,
-        state: isStopping ? 'stopping' : state,
-        pid,
-        port,
-        startedAtMs,
-        leads: leads.length === 0 ? undefined : leads.slice(0, MAX_LISTED_ELECTIONS),
-      }
-    })
+    return this.views.describe(replica => this.#processes.get(replica)?.startedAtMs)
   }
 
-  health(): ProgramHealth {
-    const { wanted, history } = this
-    return {
-      desired: this.#count - this.#vacant.filter(place => place < this.#count).length,
-      ready: this.ready.length,
-      restarts: this.#restarts,
-      failures: history.failures,
-      lastFailure: history.lastFailure?.slice(0, MAX_PROBLEM_CHARS),
-      problem: history.judge(wanted, this.#options.platform.clock.nowMs())?.slice(0, MAX_PROBLEM_CHARS),
+  onPortEvent(event: StablePortEvent): void {
+    for (const replica of this.#processes.keys())
+      if (replica.endpoint?.port === event.port) this.tell(replica, event)
+  }
+
+  /** Resolves with the reason of a failure. A restart that `close` interrupts has none. */
+  async restart(trialMs: number, signal: AbortSignal | undefined): Promise<string | undefined> {
+    signal?.throwIfAborted()
+    const id = uuid(this.#options.platform.random)
+    const finished = deferred<string | undefined>()
+    const cancel = (): void => this.step({ type: 'cancel', id })
+    this.#restarts.set(id, finished)
+    signal?.addEventListener('abort', cancel)
+    this.step({ type: 'restart', id, trialMs })
+    const failure = await Promise.race([finished.promise, this.#closed.promise.then(() => undefined)])
+    signal?.removeEventListener('abort', cancel)
+    this.#restarts.delete(id)
+    if (failure !== undefined) signal?.throwIfAborted()
+    return failure
+  }
+
+  /** Resolves when all replicas have ended. */
+  async close(): Promise<void> {
+    this.step({ type: 'close' })
+    await this.#closed.promise
+    this.#runner.close()
+  }
+
+  #run(effect: SupervisorEffect): void {
+    if ('replica' in effect) return this.#runFor(effect)
+    const { logger, stablePort, onChange } = this.#options
+    switch (effect.type) {
+      case 'route':
+        return stablePort()?.route(effect.endpoints)
+      case 'closePort':
+        return void this.#closePort()
+      case 'openPort':
+        this.#openings++
+        return stablePort()?.resumeListening()
+      case 'decided':
+        logger.log('info', `healer: ${effect.decision} at place ${effect.place}: ${effect.reason}`)
+        return this.events.emit('decision', effect)
+      case 'repairing': {
+        const { replica, problem } = effect.repair
+        const fields = { place: replica.place, pid: replica.process?.pid, reason: problem }
+        return logger.log('warn', 'the agent replaces a copy', fields)
+      }
+      case 'spared': {
+        const what =
+          effect.repair.cause === 'memory' ? 'above its memory limit' : 'although it fails its check'
+        logger.log('warn', `the last healthy copy stays ${what}`, { reason: effect.failure })
+        return onChange()
+      }
+      case 'finished':
+        this.#restarts.get(effect.id)?.resolve(effect.failure)
+        return onChange()
+      case 'closed':
+        return this.#closed.resolve()
     }
   }
 
-  /** Returns the further nodes of all running copies, each with its copy's name. */
-  furtherNodes(): readonly FurtherNode[] {
-    return this.running.flatMap(copy => {
-      const name = this.nameOf(copy)
-      return copy.nodeIds.filter(nodeId => nodeId !== name).map((nodeId): FurtherNode => [nodeId, name])
-    })
-  }
-
-  #nodeOf({ copy, restarts, isUnusable }: Replica): AgentNode {
-    const { place, state, pid, port, problem, member } = copy
-    if (state === 'down') return { place, state: isUnusable ? 'unusable' : state, restarts, problem }
-    const nodeId = state === 'up' ? this.nameOf(copy) : undefined
-    const fencingToken = member?.fencingToken === undefined ? undefined : BigInt(member.fencingToken)
-    return { place, state, restarts, pid, port, problem, nodeId, role: member?.role, fencingToken }
-  }
-
-  #stages(): readonly Stage[] {
-    return this.#sorted.flatMap(({ lastUp }) => lastUp?.stage ?? [])
-  }
-
-  /** Only some copies of a module may join the cluster. */
-  #sharedStage(): Stage {
-    if (!isCommand(this.#options.options)) return Stage.runs
-    return sharedStage(this.wanted.filter(({ isHealthy }) => isHealthy).map(({ stage }) => stage))
-  }
-
-  #placeOf(copy: Copy): Replica | undefined {
-    const place = this.#places.get(copy.place)
-    return place?.copy === copy ? place : undefined
-  }
-
-  #run(effect: HealerEffect): void {
+  #runFor(effect: Extract<SupervisorEffect, { replica: unknown }>): void {
+    const { replica } = effect
+    const process = this.#processes.get(replica)!
     switch (effect.type) {
       case 'launch':
-        return this.install(this.startBeside(effect.place))
-      case 'stop':
-        return this.#places.get(effect.place)?.copy.stop()
+        return void this.#launch(replica)
+      case 'probe':
+        return void process.probe()
+      case 'verdict':
+        return process.publish(effect.verdict)
+      case 'drain':
+        process.endWatch()
+        return void this.#drain(replica, effect.port)
+      case 'askToEnd':
+        return process.askToEnd(effect.graceMs)
       case 'kill':
-        return this.#places.get(effect.place)?.copy.kill()
-      case 'decided':
         this.#options.logger.log(
-          'info',
-          `healer: ${effect.decision} at place ${effect.place}: ${effect.reason}`,
+          'warn',
+          `the agent kills a node that ${replica.ending!.frozenForMs === undefined ? 'hangs in its start' : 'froze'}`,
+          { nodeId: replica.reports.member?.nodeId, pid: replica.process?.pid, reason: effect.reason },
         )
-        return this.events.emit('decision', effect)
+        return process.kill()
+      case 'changed':
+        return this.#onChanged(replica)
+      case 'ended':
+        return this.#onEnded(replica)
     }
   }
 
-  #onChange(copy: Copy): void {
-    this.#hasJoined ||= copy.nodeIds.length > 0
-    const place = this.#placeOf(copy)
-    if (place !== undefined) {
-      if (copy.wasUp && place.lastUp !== copy) {
-        Object.assign(place, { lastUp: copy, expected: undefined })
-        this.#hasWorked = true
-        this.#healer.step({ type: 'reported', place: copy.place })
-      }
-      if (copy.wasUp && (copy.isStopping || copy.state === 'down'))
-        place.expected ??= commonStage(this.#stages())
-      this.events.emit('node', this.#nodeOf(place))
-    }
-    this.#notify()
+  async #closePort(): Promise<void> {
+    const openings = this.#openings
+    await this.#options.stablePort()?.stopListening()
+    if (openings === this.#openings) this.step({ type: 'portClosed' })
   }
 
-  #onStuck(copy: Copy): void {
-    const { place, pid, member, problem: reason, frozenForMs } = copy
-    const message = `the agent kills a node that ${frozenForMs === undefined ? 'hangs in its start' : 'froze'}`
-    this.#options.logger.log('warn', message, { nodeId: member?.nodeId, pid, reason })
-    if (this.#placeOf(copy) !== undefined) this.#healer.step({ type: 'silent', place, reason })
-    // The healer knows no further copy, and is deaf while the agent closes.
-    copy.kill()
+  async #drain(replica: ReplicaMachine, port: number): Promise<void> {
+    await this.#options.stablePort()?.drain(port)
+    this.tell(replica, { type: 'drained' })
   }
 
-  async #follow(copy: Copy): Promise<void> {
-    const { options, logger, endSessions } = this.#options
-    const { exit, hasSurvivors } = await copy.run()
-    const { place: index, pid, frozenForMs } = copy
+  async #launch(replica: ReplicaMachine): Promise<void> {
+    const { logger, endSessions, platform } = this.#options
+    const process = new ReplicaProcess(replica, this.#options, event => this.tell(replica, event))
+    this.#processes.set(replica, process)
+    const { exit, hasSurvivors } = await process.run()
     if (hasSurvivors)
-      logger.log('warn', 'a process of a copy cannot be killed, so its sessions stay', { pid })
+      logger.log('warn', 'a process of a copy cannot be killed, so its sessions stay', {
+        pid: replica.process?.pid,
+      })
     // End the sessions first: until then, the cluster may be without a leader.
-    const handOver = hasSurvivors ? Promise.resolve(false) : endSessions(copy.sessions)
-    // A shell reports SIGTERM as exit code 143.
-    const isOrderly = copy.isStopping && (exit.code === 0 || exit.code === 143 || exit.signal === 'SIGTERM')
-    if (!isOrderly) copy.problem ??= describeExit(exit)
-    if (!copy.isDismissed && this.#installed.has(copy))
-      this.history.onFailure(
-        index,
-        copy.problem!,
-        this.#options.platform.clock.nowMs(),
-        copy.isKilledOnPurpose,
-      )
-    // In a program that has worked, the cause is in its surroundings, and may pass.
-    const isUnusable = (): boolean => exit.code === USAGE_EXIT_CODE && !isCommand(options) && !this.#hasWorked
-    const place = this.#placeOf(copy)
-    if (place !== undefined) place.isUnusable = isUnusable()
-    this.#onChange(copy)
-    const sessionClosed = await Promise.race([handOver, this.#afterHandOverTime()])
-    const { code, signal } = exit
-    logger.log('info', 'a node has ended', { place: index, pid, code, signal, sessionClosed })
-    this.#running.delete(copy)
-    if (place !== undefined)
-      this.#healer.step({ type: 'exited', place: index, how: isUnusable() ? 'usage' : 'died' })
-    if (isUnusable()) this.events.emit('unusable', { place: index, message: copy.problem! })
-    const frozen = frozenForMs === undefined ? {} : { frozenForMs }
-    this.events.emit('exited', {
-      place: index,
-      pid,
-      sessionClosed,
-      problem: copy.problem,
-      ...exit,
-      ...frozen,
+    const handOver = hasSurvivors ? false : endSessions(process.sessions)
+    this.tell(replica, { type: 'exited', exit })
+    const late = new Promise<false>(resolve => {
+      platform.clock.setTimer(MAX_HAND_OVER_MS, () => resolve(false), { unref: true })
     })
-    this.#notify()
+    if (await Promise.race([handOver, late])) this.#closedSessions.add(replica)
+    this.step({ type: 'released', id: replica.id })
   }
 
-  #afterHandOverTime(): Promise<false> {
-    return new Promise(resolve =>
-      this.#options.platform.clock.setTimer(MAX_HAND_OVER_MS, () => resolve(false), { unref: true }),
-    )
+  #onChanged(replica: ReplicaMachine): void {
+    const place = this.table.placeOf(replica)
+    const isPending = replica.process === undefined && replica.ending === undefined
+    if (place !== undefined && !isPending) this.events.emit('node', this.views.nodeOf(place))
+    this.#options.onChange()
   }
 
-  #notify(): void {
-    for (const [index, { copy }] of this.#places)
-      if (index >= this.#count && !this.#running.has(copy)) this.#places.delete(index)
-    this.#options.stablePort()?.route(this.ready.flatMap(({ route }) => route?.endpoint ?? []))
-    this.#changed.resolve()
-    this.#changed = deferred()
+  #onEnded(replica: ReplicaMachine): void {
+    const { place } = replica
+    const pid = replica.process?.pid
+    const { problem, frozenForMs, exit } = replica.ending!
+    const sessionClosed = this.#closedSessions.has(replica)
+    const { code, signal } = exit!
+    this.#processes.delete(replica)
+    this.#options.logger.log('info', 'a node has ended', { place, pid, code, signal, sessionClosed })
+    if (this.table.placeOf(replica)?.isUnusable) this.events.emit('unusable', { place, message: problem! })
+    const frozen = frozenForMs === undefined ? {} : { frozenForMs }
+    this.events.emit('exited', { place, pid, sessionClosed, problem, ...exit!, ...frozen })
     this.#options.onChange()
   }
 }

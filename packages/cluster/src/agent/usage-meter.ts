@@ -1,15 +1,17 @@
 import { ProcessFamily, type Clock } from '@conclave/core'
-import type { Copy } from './copy.ts'
 
 /** Each new total is a write that all agents read. So the total changes at most this often, and only by a noticeable amount. */
 export const USAGE_INTERVAL_MS = 10_000
 const NOTICEABLE_SHARE = 0.05
 
-/** Measures the memory and the CPU usage of an agent's copies. */
+/** The sampling interval under a memory limit. */
+export const MEMORY_INTERVAL_MS = 2_000
+
+/** Measures the memory and the CPU usage of an agent's replicas. */
 export class UsageMeter {
   total: { readonly memoryBytes: number; readonly cpu: number } | undefined
   readonly #clock: Clock
-  readonly #cpuMsByCopy = new WeakMap<Copy, number>()
+  readonly #cpuMsByFamily = new WeakMap<ProcessFamily, number>()
   #period: { readonly sinceMs: number; cpuMs: number }
 
   constructor(clock: Clock) {
@@ -17,18 +19,17 @@ export class UsageMeter {
     this.#period = { sinceMs: clock.nowMs(), cpuMs: 0 }
   }
 
-  /** Returns the resident memory of each copy that the system can measure. */
-  async sample(copies: readonly Copy[]): Promise<ReadonlyMap<Copy, number>> {
-    const live = copies.filter(({ pid, state }) => pid !== undefined && state !== 'down')
-    const usages = await ProcessFamily.measure(live.map(({ family }) => family!))
-    const memory = new Map<Copy, number>()
-    for (const [index, copy] of live.entries()) {
+  /** Returns the resident memory of each replica that the system can measure. Both maps have the replicas' ids as keys. */
+  async sample(families: ReadonlyMap<number, ProcessFamily>): Promise<ReadonlyMap<number, number>> {
+    const usages = await ProcessFamily.measure([...families.values()])
+    const memory = new Map<number, number>()
+    for (const [index, [id, family]] of [...families].entries()) {
       const usage = usages[index]
       if (usage === undefined) continue
-      memory.set(copy, usage.memoryBytes)
+      memory.set(id, usage.memoryBytes)
       // An orphan takes its CPU time with it when it exits.
-      this.#period.cpuMs += Math.max(0, usage.cpuMs - (this.#cpuMsByCopy.get(copy) ?? 0))
-      this.#cpuMsByCopy.set(copy, usage.cpuMs)
+      this.#period.cpuMs += Math.max(0, usage.cpuMs - (this.#cpuMsByFamily.get(family) ?? 0))
+      this.#cpuMsByFamily.set(family, usage.cpuMs)
     }
     if (memory.size === 0) this.total = undefined
     else this.#updateTotal([...memory.values()].reduce((sum, bytes) => sum + bytes))

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { FreezeWatch } from '../../src/agent/freeze-watch.ts'
-import { Stage, StartTimeout, whyNotUp, type StartFacts } from '../../src/agent/readiness.ts'
+import { FreezeWatch } from '../../src/agent/supervisor/freeze-watch.ts'
+import { Stage, StartTimeout, whyNotUp, type StartFacts } from '../../src/agent/supervisor/readiness.ts'
 import { completeAgent } from '../../src/base/members/agent-record.ts'
 import { isEmpty, shareOf, type FleetState, type ListedAgent } from '../../src/operations/fleet/shares.ts'
 

@@ -4,7 +4,7 @@ import {
   FailureHistory,
   RECOVERY_MS,
   SHORTFALL_MS,
-} from '../../src/agent/failure-history.ts'
+} from '../../src/agent/supervisor/failure-history.ts'
 
 const HEALTHY = [{ place: 0, isHealthy: true, problem: undefined }]
 const STARTING = [{ place: 0, isHealthy: false, problem: undefined }]

@@ -6,7 +6,7 @@ import {
   type HealerEffect,
   type HealerEvent,
   type HealerOptions,
-} from '../../src/agent/healer-machine.ts'
+} from '../../src/agent/supervisor/healer-machine.ts'
 
 /** Each random delay has its maximum, so that the test knows the exact times. */
 const longest: Random = { bytes: length => new Uint8Array(length), float: () => 1 }

@@ -1,7 +1,7 @@
 import { Readable, Writable } from 'node:stream'
 import { eventually } from '@conclave/testing'
 import { expect, test } from 'vitest'
-import { LabelledOutput, MAX_LINE_BYTES, MAX_UNREAD_BYTES } from '../../src/agent/labelled-output.ts'
+import { LabelledOutput, MAX_LINE_BYTES, MAX_UNREAD_BYTES } from '../../src/agent/process/labelled-output.ts'
 
 function reader() {
   const chunks: Buffer[] = []

@@ -9,6 +9,8 @@ export interface HealthThresholds {
   readonly successesToRestore?: number | undefined
 }
 
+export const DEFAULT_FAILURES_TO_REMOVE = 3
+
 const FLAPPING_WINDOW_MS = 10 * 60_000
 
 /** With the default interval and thresholds, an instance that flaps stays away for at most 5 minutes. */
@@ -28,7 +30,10 @@ export class HealthMachine {
   #needed = 1
   #removedAtMs: readonly number[] = []
 
-  constructor({ failuresToRemove = 3, successesToRestore = 2 }: HealthThresholds = {}) {
+  constructor({
+    failuresToRemove = DEFAULT_FAILURES_TO_REMOVE,
+    successesToRestore = 2,
+  }: HealthThresholds = {}) {
     this.#failuresToRemove = failuresToRemove
     this.#successesToRestore = successesToRestore
   }

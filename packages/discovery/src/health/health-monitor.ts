@@ -8,7 +8,7 @@ import {
   type Timer,
 } from '@conclave/core'
 import type { HealthCheck, HealthCheckPlatform } from './health-check.ts'
-import { HealthMachine, type HealthThresholds } from './health-machine.ts'
+import { DEFAULT_FAILURES_TO_REMOVE, HealthMachine, type HealthThresholds } from './health-machine.ts'
 
 export interface HealthOptions extends HealthThresholds {
   /** One or more checks. All must pass. */
@@ -53,9 +53,10 @@ export function onCheckWith(options: HealthOptions, listener: () => void): () =>
 
 /** Runs health checks periodically until it is closed. @internal */
 export class HealthMonitor {
+  /** The options that an agent's decisions depend on, with their defaults. */
+  readonly settings: { readonly intervalMs: number; readonly maxFailures: number }
   readonly #platform: HealthCheckPlatform
   readonly #checks: readonly HealthCheck[]
-  readonly #intervalMs: number
   readonly #timeoutMs: number
   readonly #machine: HealthMachine
   readonly #events = new TypedEmitter<{ checked: Health }>()
@@ -70,7 +71,8 @@ export class HealthMonitor {
     checkOptions('health', options, OPTIONS)
     this.#platform = platform
     this.#checks = [options.check].flat()
-    this.#intervalMs = options.intervalMs ?? DEFAULT_INTERVAL_MS
+    const { intervalMs = DEFAULT_INTERVAL_MS, failuresToRemove = DEFAULT_FAILURES_TO_REMOVE } = options
+    this.settings = { intervalMs, maxFailures: failuresToRemove }
     this.#timeoutMs = options.timeoutMs ?? 2_000
     this.#machine = new HealthMachine(options)
     this.#events.on('checked', () => checkListeners.get(options)?.forEach(listener => listener()))
@@ -104,7 +106,8 @@ export class HealthMonitor {
     const { clock } = this.#platform
     const isHealthy = this.#machine.step({ hasPassed: problem === undefined, nowMs: clock.nowMs() })
     this.#current = { isHealthy, problem }
-    const pauseMs = isHealthy ? this.#intervalMs : Math.min(this.#pauseMs, this.#intervalMs)
+    const { intervalMs } = this.settings
+    const pauseMs = isHealthy ? intervalMs : Math.min(this.#pauseMs, intervalMs)
     this.#pauseMs = 2 * pauseMs
     this.#timer = clock.setTimer(pauseMs, () => void this.#check(), { unref: true })
     this.#events.emit('checked', this.#current)

@@ -11,6 +11,8 @@ export interface CopyInfo {
   readonly place: number
   /** A copy that is `down` or `drained` has no process. */
   readonly state: 'starting' | 'up' | 'stopping' | 'down' | 'drained'
+  /** It is up, but runs beside the replica that it will replace. */
+  readonly isOnTrial?: boolean | undefined
   /** Whether it has joined the cluster. */
   readonly isNode: boolean
   /** How many copies were started at this place after the first one. */

@@ -108,9 +108,10 @@ async function chooseAgents(
 
 /** Broken hosts come first, so that a second try with a bad version costs no copy on another host. A leader's host comes last. */
 function rankOf({ copies }: ListedAgent): number {
-  if (copies.some(({ state, problem }) => state !== 'drained' && (state !== 'up' || problem !== undefined)))
-    return 0
-  return copies.some(({ leads }) => leads !== undefined) ? 2 : 1
+  const isBroken = copies.some(
+    ({ state, problem }) => state !== 'drained' && (state !== 'up' || problem !== undefined),
+  )
+  return (isBroken ? 0 : 2) + Number(copies.some(({ leads }) => leads !== undefined))
 }
 
 /** Resolves with the problem, if there is one. */

@@ -65,6 +65,24 @@ export function shareOf(
   return Math.max(share, Math.min(present, share + missingCopies(shares, usable)(self.agentId)))
 }
 
+/**
+ * Tells an agent about the other hosts of its program. `isNeeded`: the agent's `share` is 0, and the hosts that have a share lack
+ * a ready replica. A host without a share does not count, because it is about to stop its replicas too.
+ */
+export function readinessElsewhere(
+  self: ListedAgent,
+  share: number | undefined,
+  state: FleetState,
+): { readonly isReadyElsewhere: boolean; readonly isNeeded: boolean } {
+  const isReady = ({ health, nodes }: ListedAgent): boolean => (health?.ready ?? nodes.length) > 0
+  const peers = state.agents.filter(
+    ({ program, agentId }) => program === self.program && agentId !== self.agentId,
+  )
+  const isLeaving = share === 0 && isReady(self) && !state.settings.drained.includes(self.host)
+  const staying = isLeaving ? peers.filter(peer => shareOf(peer, 0, state) !== 0) : []
+  return { isReadyElsewhere: peers.some(isReady), isNeeded: staying.length > 0 && !staying.some(isReady) }
+}
+
 /** Whether autoscaling leaves an agent alone. The backlog says nothing about an unnamed service that shares the workers' target. */
 export function isSpared({ program, onlyServes }: StoredAgent, target: FleetSettings['target']): boolean {
   return program === undefined && onlyServes === true && target?.min !== target?.max

@@ -98,7 +98,7 @@ const STOP_MS = 5_000
 export interface LocalAgentOptions
   extends
     LocalClusterOptions,
-    Pick<AgentSettings, 'healing' | 'overlap' | 'name' | 'maxMemoryBytes' | 'listen'> {
+    Pick<AgentSettings, 'healing' | 'failOpen' | 'overlap' | 'name' | 'maxMemoryBytes' | 'listen'> {
   /** Runs this program instead of nodes with `tasks`. */
   readonly command?: readonly string[] | undefined
   /** Only for `warnOfUnused`: `host` has an effect even with a hub if the probes listen on it. */
@@ -228,6 +228,7 @@ export async function startLocalAgent(options: LocalAgentOptions): Promise<Local
     },
     sessionTimeoutMs: options.sessionTimeoutMs ?? config.sessionTimeoutMs,
     healing: options.healing,
+    failOpen: options.failOpen,
     overlap: options.overlap,
     name: options.name,
     maxMemoryBytes: options.maxMemoryBytes,

@@ -30,6 +30,7 @@ interface UpOptions extends ConnectionValues, NodeValues, ListenValues {
   readonly startTimeout?: number
   readonly freezeTimeout?: number
   readonly overlap: boolean
+  readonly failOpen?: true
   readonly dashboardTrust?: DashboardTrust
 }
 
@@ -64,6 +65,10 @@ export function upCommand(): Command {
         'replace a replica that is frozen for this long (default: 20s)',
       ).argParser(positiveDuration),
     )
+    .option(
+      '--fail-open',
+      'while no replica passes --check, keep the failing replicas and send them requests',
+    )
     .addOption(dashboardTrustOption())
     .option('--no-overlap', 'during a restart, always stop a replica before starting its replacement')
     .option(
@@ -78,7 +83,7 @@ Other users of this machine need a token for the dashboard and its HTTP API. ${T
 
 Each replica gets CONCLAVE_CONNECT, CONCLAVE_CLUSTER, CONCLAVE_COPY (its number) and PORT in its environment.
 For a program, --port is the range for PORT, and --drain-timeout is the time until SIGKILL (default: 35s).
-A replica is ready when --check passes, and is replaced after three failed checks.
+A replica is ready while --check passes, and is replaced after three failed checks.
 
 Examples:
   $ conclave up --name web -n 3 --listen 0.0.0.0:3000 --max-memory 512MB -- node web.js
@@ -91,6 +96,7 @@ Examples:
 async function up(program: readonly string[], options: UpOptions, command: Command): Promise<void> {
   const hasProgram = program.length > 0
   if (hasProgram) checkProgramUse(program, command)
+  else if (options.failOpen) throw new UsageError('--fail-open needs a program, after --')
   const listen = stablePortOf(options, hasProgram)
   const signal = interruptSignal()
   withholdOperatorVariables()

@@ -5,19 +5,19 @@ const PROBE_TIMEOUT_MS = 1_000
 
 /**
  * The default ports lie above the ephemeral ports of Linux, 32768 to 60999. Another socket could take an
- * ephemeral port before the copy listens on it. Other systems have no room above their ephemeral ports.
+ * ephemeral port before the replica listens on it. Other systems have no room above their ephemeral ports.
  */
 const DEFAULT_RANGE = process.platform === 'linux' ? ([61_000, 65_535] as const) : undefined
 
-/** Gives each copy a port. Copies are real processes, so this uses the real network. */
-export class CopyPorts {
+/** Gives each replica a port. Replicas are real processes, so this uses the real network. */
+export class ReplicaPorts {
   readonly #range: readonly [first: number, last: number] | undefined
   /**
    * Whether the search begins at a random port. All agents of a machine search the default range, and must
    * not choose the same port.
    */
   readonly #startsAtRandom: boolean
-  /** The system sees a port as free until its copy listens. */
+  /** The system sees a port as free until its replica listens. */
   readonly #taken = new Set<number>()
 
   constructor(range: readonly [first: number, last: number] | undefined) {
@@ -25,8 +25,9 @@ export class CopyPorts {
     this.#startsAtRandom = range === undefined
   }
 
-  get hasSpare(): boolean {
-    return this.#range === undefined || this.#taken.size <= this.#range[1] - this.#range[0]
+  /** The size of the range. */
+  get count(): number {
+    return this.#range === undefined ? Infinity : this.#range[1] - this.#range[0] + 1
   }
 
   /** Rejects if no port is free. */

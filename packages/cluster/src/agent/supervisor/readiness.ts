@@ -1,7 +1,7 @@
-// When is a copy up? Health checks say it best. Without them, the agent learns from the program: a replacement must get as far as
-// the copies before it did. That tells a web server that hangs from a script that never listens.
+// When is a replica up? Health checks say it best. Without them, the agent learns from the program: a replacement must get as far as
+// the replicas before it did. That tells a web server that hangs from a script that never listens.
 
-/** How far a copy has got. `announced`: it has joined the cluster, or has registered as a service. */
+/** How far a replica has got. `announced`: it has joined the cluster, or has registered as a service. */
 export const Stage = { runs: 0, connected: 1, listens: 2, announced: 3 } as const
 export type Stage = (typeof Stage)[keyof typeof Stage]
 
@@ -18,7 +18,7 @@ export interface StartFacts {
 
 const MISSING = ['', 'opened a session', 'listened on its port', 'joined the cluster or registered'] as const
 
-/** Returns why a new copy is not up yet, or `undefined` if it is up. */
+/** Returns why a new replica is not up yet, or `undefined` if it is up. */
 export function whyNotUp({ stage, expected, isJoining, hasSettled, health }: StartFacts): string | undefined {
   if (isJoining) return 'it has not joined the cluster'
   if (health !== undefined)
@@ -27,12 +27,12 @@ export function whyNotUp({ stage, expected, isJoining, hasSettled, health }: Sta
   return stage >= Stage.listens || hasSettled ? undefined : 'it has only just started'
 }
 
-/** The stage that all copies have reached. In some programs, only the leader listens. */
+/** The stage that all replicas have reached. In some programs, only the leader listens. */
 export function commonStage(stages: readonly Stage[]): Stage {
   return stages.length === 0 ? Stage.runs : (Math.min(...stages) as Stage)
 }
 
-/** The stage that two copies have reached, which is therefore no privilege of a leader. */
+/** The stage that two replicas have reached, which is therefore no privilege of a leader. */
 export function sharedStage(stages: readonly Stage[]): Stage {
   return [...stages].sort((a, b) => b - a)[1] ?? Stage.runs
 }

@@ -3,34 +3,34 @@ import { ALIVE_MS } from '@conclave/core'
 const DEFAULT_MAX_SILENCE_MS = 20_000
 
 /**
- * Decides whether a copy is frozen. It counts checks, because elapsed time would mislead: when a suspended machine resumes, the
+ * Decides whether a replica is frozen. It counts checks, because elapsed time would mislead: when a suspended machine resumes, the
  * agent must first read the pending heartbeats.
  */
 export class FreezeWatch {
   maxSilenceMs: number
   /** The checks since the last heartbeat of each process, the oldest process first. Later ones are helpers, which may block. */
-  readonly #silentChecks = new Map<object, number>()
+  readonly #silentChecks = new Map<unknown, number>()
   #stoppedChecks = 0
 
   constructor(maxSilenceMs: number = DEFAULT_MAX_SILENCE_MS) {
     this.maxSilenceMs = maxSilenceMs
   }
 
-  onHeartbeat(sender: object): void {
+  onHeartbeat(sender: unknown): void {
     this.#silentChecks.set(sender, 0)
   }
 
-  /** Whether this process's heartbeats speak for the copy. */
-  isOldest(sender: object): boolean {
+  /** Whether this process's heartbeats speak for the replica. */
+  isOldest(sender: unknown): boolean {
     const [oldest] = this.#silentChecks.keys()
     return sender === oldest
   }
 
-  onEnded(sender: object): void {
+  onEnded(sender: unknown): void {
     this.#silentChecks.delete(sender)
   }
 
-  /** Call this every `ALIVE_MS`. `isStopped`: a signal has stopped a process. Returns whether the copy is frozen. */
+  /** Call this every `ALIVE_MS`. `isStopped`: a signal has stopped a process. Returns whether the replica is frozen. */
   check(isStopped: boolean): boolean {
     this.#stoppedChecks = isStopped ? this.#stoppedChecks + 1 : 0
     for (const [sender, checks] of this.#silentChecks) this.#silentChecks.set(sender, checks + 1)

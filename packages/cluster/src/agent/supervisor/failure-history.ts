@@ -1,4 +1,4 @@
-import { CRASH_LOOP_FAILURES } from '../operations/fleet/programs.ts'
+import { CRASH_LOOP_FAILURES } from '../../operations/fleet/programs.ts'
 
 /** The failures of a crash loop lie within this time. */
 export const CRASH_WINDOW_MS = 300_000

@@ -1,14 +1,14 @@
 import type { OpenedSession } from '@conclave/client'
-import { endSession, type EndSessionContext } from '../base/death/end-session.ts'
-import { ownHostProcess, testify } from '../base/death/local-witness.ts'
-import { credentialsOf, type SharedSession } from '../base/members/member-process.ts'
+import { endSession, type EndSessionContext } from '../../base/death/end-session.ts'
+import { ownHostProcess, testify } from '../../base/death/local-witness.ts'
+import { credentialsOf, type SharedSession } from '../../base/members/member-process.ts'
 
 /** Short-lived children may exit without a word about their sessions. */
 const MAX_ABANDONED = 100
 
-/** The sessions of one copy. They end only with the whole copy, because any of its processes may act under their rights. */
-export class CopySessions {
-  /** From the IPC channel, so it belongs to the copy's first process. */
+/** The sessions of one replica. They end only with the whole replica, because any of its processes may act under their rights. */
+export class ReplicaSessions {
+  /** From the IPC channel, so it belongs to the replica's first process. */
   ofChannel: SharedSession | undefined
   /** By thread and session id. */
   readonly #open = new Map<object, Map<string, OpenedSession>>()
@@ -28,7 +28,7 @@ export class CopySessions {
     this.#open.delete(thread)
   }
 
-  /** Call this after the copy's end. Resolves with whether it has closed a session. Never rejects. */
+  /** Call this after the replica's end. Resolves with whether it has closed a session. Never rejects. */
   async end(agent: EndSessionContext): Promise<boolean> {
     const self = ownHostProcess()
     // A process may have escaped, for example into a container.
@@ -44,7 +44,7 @@ export class CopySessions {
   }
 }
 
-/** A copy may use other servers or credentials than its agent. */
+/** A replica may use other servers or credentials than its agent. */
 function contextFor(servers: OpenedSession['servers'], agent: EndSessionContext): EndSessionContext {
   if (servers === undefined) return agent
   const { endpoint, connect = { resolve: () => Promise.resolve([endpoint]) }, options } = servers

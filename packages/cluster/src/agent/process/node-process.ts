@@ -8,7 +8,7 @@ import {
   type Timer,
   type WorkingFolder,
 } from '@conclave/core'
-import { AGENT_ENVIRONMENT_VARIABLE, parseAgentMessage, type AgentMessage } from './agent-messages.ts'
+import { AGENT_ENVIRONMENT_VARIABLE, parseAgentMessage, type AgentMessage } from '../agent-messages.ts'
 import { LabelledOutput } from './labelled-output.ts'
 
 /** How to start the process of a node. */
@@ -41,7 +41,7 @@ export interface NodeProcessOptions {
   readonly clock: Clock
   readonly folder: WorkingFolder
   readonly variables: NodeJS.ProcessEnv
-  /** Marks each line of output. Without a label, the copy inherits the agent's file descriptors. */
+  /** Marks each line of output. Without a label, the replica inherits the agent's file descriptors. */
   readonly label: string | undefined
   /** See `AgentLinks.askToEnd`. */
   readonly askByLink: () => boolean
@@ -58,7 +58,7 @@ const POLL_MS = 50
 /** The pipes of dead processes close at once. */
 const LAST_OUTPUT_MS = 100
 
-/** The processes of one copy. */
+/** The processes of one replica. */
 export class NodeProcess {
   readonly family: ProcessFamily
   /** Resolves when all processes have ended, with the exit of the first process. */

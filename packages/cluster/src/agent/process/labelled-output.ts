@@ -3,7 +3,7 @@ import { isRecord, parseJson } from '@conclave/core'
 
 /** A longer line is split. */
 export const MAX_LINE_BYTES = 1024 * 1024
-/** Back-pressure cannot slow down a copy that has ended. So output is dropped while this much waits for the reader. */
+/** Back-pressure cannot slow down a replica that has ended. So output is dropped while this much waits for the reader. */
 export const MAX_UNREAD_BYTES = 8 * 1024 * 1024
 
 /** Spares most text lines a failing parse. An indented string or number belongs to a longer text. */
@@ -14,7 +14,7 @@ const MAX_CONTINUATION_BYTES = 3
 /** The bytes dropped for each sink since its last line. */
 const droppedBytes = new WeakMap<Writable, number>()
 
-/** Copies the output of a copy to a stream of the agent, in whole lines that name the copy. A slow reader slows the copy down. */
+/** Replicas the output of a replica to a stream of the agent, in whole lines that name the replica. A slow reader slows the replica down. */
 export class LabelledOutput {
   /** Resolves when the source has no more output. */
   readonly ended: Promise<void>
@@ -33,7 +33,7 @@ export class LabelledOutput {
     this.#label = label
     if (!droppedBytes.has(sink)) {
       droppedBytes.set(sink, 0)
-      // The copies must outlive the reader of their logs.
+      // The replicas must outlive the reader of their logs.
       sink.on('error', () => {})
     }
     source
@@ -48,7 +48,7 @@ export class LabelledOutput {
     )
   }
 
-  /** Call this when the copy has ended. */
+  /** Call this when the replica has ended. */
   flush(): void {
     this.#isFlushing = true
     this.#source.resume()
@@ -92,7 +92,7 @@ export class LabelledOutput {
     return `${head}${Object.keys(value).length === 0 ? '' : ','}${line.trimStart().slice(1)}\n`
   }
 
-  /** Each part is a line of its own. Streaming an endless line would hold up the output of all other copies. */
+  /** Each part is a line of its own. Streaming an endless line would hold up the output of all other replicas. */
   #labelPart(part: string, isLast: boolean): string {
     if (this.#splitAs === 'text') return this.#labelText(part)
     return `${JSON.stringify({ conclaveCopy: this.#label, part, isLast })}\n`

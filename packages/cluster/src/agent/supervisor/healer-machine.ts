@@ -34,6 +34,8 @@ export type HealerEvent =
   | { readonly type: 'exited'; readonly place: number; readonly how: 'died' | 'usage' }
   /** The node at this place must be replaced, for example because its code has changed. */
   | { readonly type: 'outdated'; readonly place: number }
+  /** A replica that started beside this place has passed its trial, and takes the place. */
+  | { readonly type: 'adopted'; readonly place: number }
   /** The time of `wakeAtMs` has come. */
   | { readonly type: 'woke' }
 
@@ -117,6 +119,10 @@ export class HealerMachine implements Machine<HealerEvent, HealerEffect> {
         break
       case 'outdated':
         this.#replace(event.place, event.nowMs, effects)
+        break
+      case 'adopted':
+        this.#backoffs.delete(event.place)
+        this.#places.set(event.place, { state: 'running', reportedAtMs: event.nowMs })
         break
       case 'woke':
         break

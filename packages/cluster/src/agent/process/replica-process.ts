@@ -1,0 +1,184 @@
+import {
+  acceptAgentLinks,
+  AGENT_LINK_VARIABLE,
+  AGENT_VERDICTS_VARIABLE,
+  ALIVE_MS,
+  deferred,
+  type AgentLinks,
+  type AgentVerdict,
+  type Logger,
+  type Platform,
+  type ProcessFamily,
+  type Timer,
+  type WorkingFolder,
+} from '@conclave/core'
+import { HealthMonitor } from '@conclave/discovery'
+import type { AgentMessage } from '../agent-messages.ts'
+import type { AgentOptions, CommandAgentOptions } from '../agent-options.ts'
+import type { ReplicaEvent, ReplicaMachine } from '../supervisor/replica-machine.ts'
+import { CHANNEL, type Sender } from '../supervisor/replica-reports.ts'
+import { isCommand, NodeProcess } from './node-process.ts'
+import type { ReplicaPorts } from './replica-ports.ts'
+import { ReplicaSessions } from './replica-sessions.ts'
+
+/** What all replicas of an agent share. */
+export interface ProcessContext {
+  readonly options: AgentOptions | CommandAgentOptions
+  readonly cluster: string
+  readonly platform: Platform
+  readonly logger: Logger
+  readonly folder: WorkingFolder
+  readonly ports: ReplicaPorts
+  readonly findListener: (port: number) => Promise<string | undefined>
+}
+
+/** How long to wait for messages after an exit. It is short, because a dead process's links close at once. */
+const LAST_MESSAGES_MS = 100
+
+/** The port, the link, the check and the processes of one replica. It reports what happens, and decides nothing. */
+export class ReplicaProcess {
+  readonly sessions = new ReplicaSessions()
+  readonly startedAtMs: number
+  readonly #replica: Pick<ReplicaMachine, 'place' | 'wasUp'>
+  readonly #context: ProcessContext
+  readonly #emit: (event: ReplicaEvent) => void
+  readonly #spawned = deferred()
+  #port: number | undefined
+  #links: AgentLinks | undefined
+  #monitor: HealthMonitor | undefined
+  #process: NodeProcess | undefined
+  #poll: Timer | undefined
+  #isEnding = false
+
+  constructor(replica: ReplicaMachine, context: ProcessContext, emit: (event: ReplicaEvent) => void) {
+    this.startedAtMs = context.platform.clock.wallMs()
+    this.#replica = replica
+    this.#context = context
+    this.#emit = emit
+  }
+
+  get family(): ProcessFamily | undefined {
+    return this.#process?.family
+  }
+
+  /** Resolves when the process runs, or cannot be started. */
+  get spawned(): Promise<void> {
+    return this.#spawned.promise
+  }
+
+  /** Resolves when all processes have ended. Never rejects. */
+  async run(): NodeProcess['ended'] {
+    const { options, platform, ports } = this.#context
+    try {
+      const port = (this.#port = await ports.take())
+      const links = (this.#links = await acceptAgentLinks({
+        onMessage: (message, thread) => this.#onMessage(message as AgentMessage, thread),
+        onClose: thread => {
+          this.sessions.onThreadEnded(thread)
+          this.#emit({ type: 'senderEnded', sender: thread })
+        },
+      }))
+      const health = await options.health?.({ place: this.#replica.place, port })
+      this.#monitor = health && new HealthMonitor(platform, health)
+      if (this.#isEnding) return { exit: { code: null, signal: 'SIGTERM' }, hasSurvivors: false }
+      this.#process = this.#spawn(links)
+      this.#watch()
+      this.#emit({
+        type: 'spawned',
+        pid: this.#process.family.child.pid,
+        port,
+        check: this.#monitor?.settings,
+      })
+      this.#spawned.resolve()
+      return await this.#process.ended
+    } catch (error) {
+      return { exit: { code: null, signal: null, error: error as Error }, hasSurvivors: false }
+    } finally {
+      this.endWatch()
+      this.#spawned.resolve()
+      await this.#links?.close(LAST_MESSAGES_MS)
+      if (this.#port !== undefined) ports.free(this.#port)
+    }
+  }
+
+  async probe(): Promise<void> {
+    this.#emit({ type: 'probed', host: await this.#context.findListener(this.#port!) })
+  }
+
+  publish(verdict: AgentVerdict): void {
+    this.#links?.publish(verdict)
+  }
+
+  askToEnd(graceMs: number): void {
+    this.endWatch()
+    if (this.#process?.stop(graceMs) === false && this.#replica.wasUp)
+      this.#context.logger.log(
+        'warn',
+        'a copy was killed, because Windows lets the agent ask only programs that use Conclave to stop',
+      )
+  }
+
+  kill(): void {
+    this.endWatch()
+    this.#process?.kill()
+  }
+
+  /** Ends the checks and polls. A replica that has not been spawned yet never will be. */
+  endWatch(): void {
+    this.#isEnding = true
+    this.#poll?.cancel()
+    this.#monitor?.close()
+  }
+
+  #spawn(links: AgentLinks): NodeProcess {
+    const { options, cluster, platform, folder } = this.#context
+    const { connect, sessionTimeoutMs, name } = options
+    const { place } = this.#replica
+    return new NodeProcess(options, {
+      clock: platform.clock,
+      folder,
+      variables: {
+        ...(typeof connect === 'string' && { CONCLAVE_CONNECT: connect }),
+        ...(sessionTimeoutMs !== undefined && { CONCLAVE_SESSION_TIMEOUT: `${sessionTimeoutMs}ms` }),
+        CONCLAVE_CLUSTER: cluster,
+        CONCLAVE_COPY: String(place),
+        CONCLAVE_PORT: String(this.#port),
+        // A module may use a `PORT` that it inherits.
+        ...(isCommand(options) && { PORT: String(this.#port) }),
+        [AGENT_LINK_VARIABLE]: links.address,
+        [AGENT_VERDICTS_VARIABLE]: '1',
+      },
+      label: name && `${name}.${place}`,
+      askByLink: () => links.askToEnd(),
+      onMessage: message => this.#onMessage(message, this),
+    })
+  }
+
+  #watch(): void {
+    this.#monitor?.on('checked', health => this.#emit({ type: 'checked', ...health }))
+    void this.#monitor?.start()
+    let isStopped: (() => boolean) | undefined
+    const pollSoon = (): void => {
+      this.#poll = this.#context.platform.clock.setTimer(ALIVE_MS, () => {
+        pollSoon()
+        // The family lists its processes once, so it waits until the replica has started them.
+        if (this.#replica.wasUp) isStopped ??= this.family!.watchForStops()
+        this.#emit({ type: 'polled', isStopped: isStopped?.() ?? false })
+      })
+    }
+    pollSoon()
+  }
+
+  /** `thread` is this object for the IPC channel. */
+  #onMessage(message: AgentMessage, thread: object): void {
+    if (message.type === 'session') this.sessions.ofChannel = message
+    if (message.type === 'opened') this.sessions.onOpened(thread, message)
+    if (message.type === 'released') this.sessions.onReleased(thread, message.sessionId)
+    if (message.type === 'joining' && message.cluster !== this.#context.cluster)
+      this.#context.logger.log('warn', 'a copy joins another cluster than its agent', {
+        cluster: message.cluster,
+      })
+    const sender: Sender = thread === this ? CHANNEL : thread
+    this.#emit({ type: 'reported', report: message, sender })
+  }
+}

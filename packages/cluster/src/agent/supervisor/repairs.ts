@@ -1,0 +1,95 @@
+// Chooses the replicas to replace although they run: those above the memory limit, and with `failOpen` those that fail their check.
+
+import type { ReplicaMachine } from './replica-machine.ts'
+import type { ReplicaTable } from './replica-table.ts'
+
+/** The pause after the successor of a repair has failed. */
+export const RETRY_DELAY_MS = 30_000
+
+export interface Repair {
+  readonly replica: ReplicaMachine
+  readonly cause: 'check' | 'memory'
+  readonly problem: string
+  /** The replica is needed, so it stays until its successor is fit. */
+  readonly needsOverlap: boolean
+}
+
+export class Repairs {
+  readonly #table: ReplicaTable
+  /** The replicas above the memory limit, the largest first. */
+  #tooLarge: readonly (readonly [replica: ReplicaMachine, problem: string])[] = []
+  /** Repairs that need an overlap pause until then. */
+  #pausedUntilMs = -Infinity
+  /** The replica that was stopped last. The next stop waits for its successor. */
+  #stopped: ReplicaMachine | undefined
+
+  constructor(table: ReplicaTable) {
+    this.#table = table
+  }
+
+  /** When a paused repair is due. */
+  wakeAtMs(nowMs: number): number | undefined {
+    return this.#pausedUntilMs > nowMs ? this.#pausedUntilMs : undefined
+  }
+
+  onMeasured(memory: ReadonlyMap<number, number>): void {
+    const { running, settings } = this.#table
+    const { maxMemoryBytes = Infinity } = settings
+    this.#tooLarge = [...memory]
+      .filter(([id, bytes]) => bytes > maxMemoryBytes && running.has(id))
+      .sort(([, a], [, b]) => b - a)
+      .map(([id, bytes]) => [
+        running.get(id)!,
+        `it used ${megabytes(bytes)} MB of memory, above its limit of ${megabytes(maxMemoryBytes)} MB`,
+      ])
+  }
+
+  pause(nowMs: number): void {
+    this.#pausedUntilMs = nowMs + RETRY_DELAY_MS
+  }
+
+  onStopped(replica: ReplicaMachine): void {
+    if (replica.isInstalled && replica.wasUp) this.#stopped = replica
+  }
+
+  /** Returns the repair that is due, if there is one. */
+  next(nowMs: number): Repair | undefined {
+    const tooLarge = this.#tooLarge.filter(([{ ending }]) => ending === undefined)
+    // A replica that is starting or on trial serves nobody, so it need not wait for its turn.
+    const idle = tooLarge.find(([{ isUp }]) => !isUp)
+    if (idle !== undefined)
+      return { replica: idle[0], cause: 'memory', problem: idle[1], needsOverlap: false }
+    if (this.#awaitsSuccessor) return undefined
+    const { wanted, ready } = this.#table
+    const serving = ready.length > 0 ? ready : wanted.filter(({ isUp }) => isUp)
+    const repairs: Repair[] = [
+      ...tooLarge.map(([replica, problem]): Repair => {
+        // An overlap costs memory, so only the last serving replica gets one.
+        return { replica, cause: 'memory', problem, needsOverlap: serving.every(each => each === replica) }
+      }),
+      ...wanted
+        .filter(({ isUp, isFailing }) => isUp && isFailing)
+        .sort((a, b) => a.reports.leads.length - b.reports.leads.length)
+        .map((replica): Repair => {
+          return { replica, cause: 'check', problem: replica.problem!, needsOverlap: ready.length === 0 }
+        }),
+    ]
+    return repairs.find(({ needsOverlap }) => !needsOverlap || nowMs >= this.#pausedUntilMs)
+  }
+
+  /** Whether a repair that cannot overlap may stop its replica. The memory limit protects the host, so it always may. */
+  mayStopFirst({ replica, cause }: Repair): boolean {
+    const { wanted } = this.#table
+    return cause === 'memory' || (replica.isFailing && wanted.length > 1 && wanted.every(({ isUp }) => isUp))
+  }
+
+  get #awaitsSuccessor(): boolean {
+    const present = this.#stopped && this.#table.wantedAt(this.#stopped.place)
+    if (present !== this.#stopped && present?.state !== 'starting') this.#stopped = undefined
+    return this.#stopped !== undefined
+  }
+}
+
+function megabytes(bytes: number): number {
+  return Math.ceil(bytes / 2 ** 20)
+}

@@ -1,0 +1,200 @@
+// The replacement of one replica. With an overlap, the successor starts beside the old replica, and takes its place only after
+// its trial. Without an overlap, the healer stops the old replica first, and the trial follows in the same place.
+
+import { Stage } from './readiness.ts'
+import type { ReplicaMachine } from './replica-machine.ts'
+import type { LaunchOptions, ReplicaTable } from './replica-table.ts'
+
+/** The supervisor applies each of these to the table before the replacement continues. */
+export type ReplacementEffect =
+  | { readonly type: 'probe'; readonly replica: ReplicaMachine }
+  | ({ readonly type: 'launchBeside'; readonly place: number } & LaunchOptions)
+  /** The healer stops the replica of this place, and then starts another. */
+  | { readonly type: 'relaunch'; readonly place: number }
+  | { readonly type: 'promote'; readonly replica: ReplicaMachine }
+  | { readonly type: 'stop'; readonly replica: ReplicaMachine; readonly problem?: string | undefined }
+
+export interface ReplacementPlan {
+  /** `check` and `memory` are repairs. They end without a successor if the program allows no overlap. */
+  readonly cause: 'restart' | 'check' | 'memory'
+  readonly trialMs: number
+  /** Why the old replica must go. Its stop then counts as a failure. */
+  readonly problem?: string | undefined
+}
+
+type Phase =
+  | { readonly name: 'new' | 'probing' | 'done' }
+  | { readonly name: 'launching'; readonly isBeside: boolean }
+  | {
+      readonly name: 'trial'
+      readonly next: ReplicaMachine
+      /** When the successor must be fit. */
+      deadlineMs: number | undefined
+      wasUp: boolean
+      /** Set once the successor has been fit. */
+      endsAtMs?: number | undefined
+    }
+  | { readonly name: 'retiring'; readonly surplus: ReplicaMachine }
+
+/** A replica that hangs explains itself better, so its own start timeout must come first. */
+const TIMEOUT_FACTOR = 2
+
+export class Replacement {
+  /** Set once the successor has been launched. */
+  next: ReplicaMachine | undefined
+  /** Set as soon as the successor has failed. It may still be shutting down. */
+  failure: string | undefined
+  wakeAtMs: number | undefined
+  readonly #table: ReplicaTable
+  readonly #plan: ReplacementPlan
+  readonly #timeoutMs: number
+  #old: ReplicaMachine
+  #phase: Phase = { name: 'new' }
+  /** The answer to the probe of the old replica. */
+  #listens: boolean | undefined
+  /** Without an overlap, `#needsReadiness` is decided while the old replica still runs. */
+  #neededReadiness = false
+
+  constructor(table: ReplicaTable, old: ReplicaMachine, plan: ReplacementPlan) {
+    this.#table = table
+    this.#old = old
+    this.#plan = plan
+    this.#timeoutMs = table.startTimeout.ms
+  }
+
+  get isDone(): boolean {
+    return this.#phase.name === 'done'
+  }
+
+  onProbed(replica: ReplicaMachine, listens: boolean): void {
+    if (replica === this.#old && this.#phase.name === 'probing') this.#listens = listens
+  }
+
+  /** Makes at most one transition. Returns `undefined` if it must wait. */
+  advance(nowMs: number): readonly ReplacementEffect[] | undefined {
+    const phase = this.#phase
+    this.wakeAtMs = undefined
+    switch (phase.name) {
+      case 'new':
+        this.#phase = { name: 'probing' }
+        return this.#old.isUp ? [{ type: 'probe', replica: this.#old }] : []
+      case 'probing':
+        return this.#old.isUp && this.#listens === undefined ? undefined : this.#launch()
+      case 'launching':
+        return this.#beginTrial(phase.isBeside, nowMs)
+      case 'trial':
+        return this.#judge(phase, nowMs)
+      case 'retiring':
+        return this.#table.running.has(phase.surplus.id) ? undefined : this.#finish()
+      case 'done':
+        return undefined
+    }
+  }
+
+  /** Stops a successor that has not taken its place. */
+  abort(): readonly ReplacementEffect[] {
+    const { beside } = this.#table
+    if (this.#phase.name === 'retiring') return []
+    return beside === undefined ? this.#finish() : this.#retire(beside)
+  }
+
+  #launch(): readonly ReplacementEffect[] {
+    const table = this.#table
+    const { place, isUp } = this.#old
+    const { cause } = this.#plan
+    const present = table.wantedAt(place)
+    // A replica may fail its check because it has stopped listening. Its successor still needs no fixed port.
+    const listens = this.#listens === true || (cause === 'check' && this.#old.endpoint !== undefined)
+    if (present === undefined) return this.#finish()
+    if (isUp && table.hasSparePort && (table.settings.overlap ?? listens)) {
+      this.#phase = { name: 'launching', isBeside: true }
+      const atLeast = listens ? Stage.listens : Stage.runs
+      return [{ type: 'launchBeside', place, atLeast, mayHang: cause === 'check' }]
+    }
+    if (cause !== 'restart') return this.#finish()
+    this.#old = present
+    this.#neededReadiness = this.#needsReadiness()
+    this.#phase = { name: 'launching', isBeside: false }
+    return [{ type: 'relaunch', place }]
+  }
+
+  #beginTrial(isBeside: boolean, nowMs: number): readonly ReplacementEffect[] | undefined {
+    const next = isBeside ? this.#table.beside : this.#table.wantedAt(this.#old.place)
+    if (next === this.#old) return undefined
+    if (next === undefined) return this.#finish()
+    this.next = next
+    this.#phase = { name: 'trial', next, wasUp: false, deadlineMs: nowMs + TIMEOUT_FACTOR * this.#timeoutMs }
+    return []
+  }
+
+  #judge(trial: Extract<Phase, { name: 'trial' }>, nowMs: number): readonly ReplacementEffect[] | undefined {
+    const { next } = trial
+    const present = this.#table.wantedAt(next.place)
+    if (present === undefined) return this.abort()
+    // A repair serves no purpose once the old replica has recovered or ended.
+    if (this.#plan.cause !== 'restart' && !this.#old.isUp) return this.abort()
+    if (this.#plan.cause === 'check' && this.#old.state === 'ready') return this.abort()
+    if (next.ending !== undefined) return this.#fail(next.problem ?? 'it was stopped')
+    // A node joins before its own checks pass.
+    const failure = trial.endsAtMs === undefined ? undefined : failureOf(next)
+    if (failure !== undefined) return this.#fail(failure)
+    if (next.wasUp && !trial.wasUp) Object.assign(trial, { wasUp: true, deadlineMs: undefined })
+    const obstacle = this.#obstacleOf(next)
+    if (obstacle !== undefined) {
+      trial.deadlineMs ??= nowMs + this.#timeoutMs
+      this.wakeAtMs = trial.deadlineMs
+      return nowMs < trial.deadlineMs ? undefined : this.#fail(obstacle)
+    }
+    trial.deadlineMs = undefined
+    trial.endsAtMs ??= nowMs + this.#plan.trialMs
+    if (nowMs < trial.endsAtMs) {
+      this.wakeAtMs = trial.endsAtMs
+      return undefined
+    }
+    if (next.isInstalled) return this.#finish()
+    return [{ type: 'promote', replica: next }, ...this.#retire(present, this.#plan.problem)]
+  }
+
+  /** Returns why the successor cannot take over yet. */
+  #obstacleOf(next: ReplicaMachine): string | undefined {
+    if (!next.wasUp) return 'it is not up'
+    const needsReadiness = next.isInstalled ? this.#neededReadiness : this.#needsReadiness()
+    const doubt = next.doubt(needsReadiness ? [] : ['instance'])
+    if (doubt !== undefined) return doubt
+    if (next.reports.instances.some(({ state }) => state === 'waiting'))
+      return 'it is not listed in the registry'
+    if (this.#plan.cause === 'memory' && next.isWithinMemoryLimit !== true) return 'its memory is unknown'
+    return undefined
+  }
+
+  /**
+   * Whether the successor must pass the check of its registration. Some programs pass that check only while they lead, or hold a
+   * lock. A second ready replica proves that this program is not one of them, and `failOpen` promises it.
+   */
+  #needsReadiness(): boolean {
+    const table = this.#table
+    const present = table.wantedAt(this.#old.place)
+    if (present?.state !== 'ready') return false
+    return table.settings.failOpen || table.isReadyElsewhere || table.ready.length > 1
+  }
+
+  #fail(failure: string): readonly ReplacementEffect[] {
+    this.failure = failure
+    return this.abort()
+  }
+
+  #retire(surplus: ReplicaMachine, problem?: string): readonly ReplacementEffect[] {
+    this.#phase = { name: 'retiring', surplus }
+    return [{ type: 'stop', replica: surplus, problem }]
+  }
+
+  #finish(): readonly ReplacementEffect[] {
+    this.#phase = { name: 'done' }
+    return []
+  }
+}
+
+/** Returns why a successor that was fit counts as failed. A single failed check is no failure. */
+export function failureOf(replica: ReplicaMachine): string | undefined {
+  return replica.ending !== undefined || replica.isFailing ? replica.problem : replica.reports.nodeProblem
+}

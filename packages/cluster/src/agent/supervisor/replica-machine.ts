@@ -1,0 +1,471 @@
+// One run of the program, from its launch to the end of all its processes. The machine combines the agent's probes with the
+// replica's own reports into one state. docs/architecture/supervisor.md has the diagram.
+
+import {
+  assert,
+  type AgentVerdict,
+  type Endpoint,
+  type Machine,
+  type ReplicaReport,
+  type ReplicaState,
+} from '@conclave/core'
+import type { NodeExit } from '../process/node-process.ts'
+import { FreezeWatch } from './freeze-watch.ts'
+import { Stage, whyNotUp, type StartTimeout } from './readiness.ts'
+import { CHANNEL, ReplicaReports, type Sender } from './replica-reports.ts'
+import type { SupervisorSettings } from './settings.ts'
+
+/** The agent's health check of a replica. */
+export interface CheckSettings {
+  readonly intervalMs: number
+  /** This many failures in a row get the replica replaced. */
+  readonly maxFailures: number
+}
+
+export type ReplicaEvent =
+  | {
+      readonly type: 'spawned'
+      readonly pid: number | undefined
+      readonly port: number
+      readonly check: CheckSettings | undefined
+    }
+  | { readonly type: 'reported'; readonly report: ReplicaReport; readonly sender: Sender }
+  | { readonly type: 'senderEnded'; readonly sender: Sender }
+  /** The agent's check has run. `isHealthy` applies the check's thresholds, and `problem` is the latest result alone. */
+  | { readonly type: 'checked'; readonly isHealthy: boolean; readonly problem: string | undefined }
+  /** Answers `probe`. `host` is the address on which the replica listens. */
+  | { readonly type: 'probed'; readonly host: string | undefined }
+  /** Comes every `ALIVE_MS`. `isStopped`: a signal has stopped one of the processes. */
+  | { readonly type: 'polled'; readonly isStopped: boolean }
+  | { readonly type: 'measured'; readonly memoryBytes: number }
+  /** The stable port could not connect. */
+  | { readonly type: 'refused' }
+  | { readonly type: 'crowded'; readonly isCrowded: boolean }
+  /** The replica takes its place. */
+  | { readonly type: 'installed' }
+  /** Failed checks count from zero again. */
+  | { readonly type: 'forgiven' }
+  /** With a `problem`, the stop counts as a failure. */
+  | { readonly type: 'stop'; readonly problem?: string | undefined }
+  /** An operator kills the replica, for example to watch a failover. */
+  | { readonly type: 'killedOnPurpose' }
+  /** Answers `drain`. */
+  | { readonly type: 'drained' }
+  | { readonly type: 'exited'; readonly exit: NodeExit }
+  | { readonly type: 'woke' }
+
+export type ReplicaEffect =
+  | { readonly type: 'probe' }
+  | { readonly type: 'verdict'; readonly verdict: AgentVerdict }
+  /** Waits for the open requests of the stable port. */
+  | { readonly type: 'drain'; readonly port: number }
+  | { readonly type: 'askToEnd'; readonly graceMs: number }
+  /** The replica is frozen, or hangs in its start. */
+  | { readonly type: 'kill'; readonly reason: string }
+  /** Something that views show has changed. */
+  | { readonly type: 'changed' }
+
+/** What a replica knows of its agent. */
+export interface ReplicaContext {
+  readonly settings: SupervisorSettings
+  readonly startTimeout: Pick<StartTimeout, 'ms' | 'onUp' | 'onExceeded'>
+  /** How far a replica without a check must get. */
+  expectedStage(): Stage
+  hasServers(): boolean
+}
+
+/** Why a replica that is up is not ready. `node` and `instance` are its own reports. */
+export type Doubt = 'stopped' | 'silent' | 'refused' | 'check' | 'node' | 'instance'
+
+/** Most modules are nodes, which soon say so. The grace period of a command covers the three steps of `closeOnSignal`. */
+const TIMES = {
+  module: { firstProbeMs: 2_000, settleMs: 10_000, graceMs: 15_000 },
+  command: { firstProbeMs: 50, settleMs: 3_000, graceMs: 35_000 },
+} as const
+
+/** The stable port avoids a replica without a heartbeat for this long. It is also the drain timeout of such a replica. */
+export const SILENCE_TIMEOUT_MS = 5_000
+/** How often the agent probes a replica that has refused a connection. */
+export const REFUSED_PROBE_INTERVAL_MS = 250
+
+export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
+  readonly id: number
+  readonly place: number
+  readonly reports = new ReplicaReports()
+  /** Set once the process runs. */
+  process: Omit<Extract<ReplicaEvent, { type: 'spawned' }>, 'type'> | undefined
+  /** Where the replica has listened last. */
+  endpoint: Endpoint | undefined
+  stage: Stage = Stage.runs
+  wasUp = false
+  /** A replica that is not installed runs beside the replica of its place, and gets no requests from the stable port. */
+  isInstalled = false
+  /** `undefined` before the first sample, and without a limit. */
+  isWithinMemoryLimit: boolean | undefined
+  /** Set from the decision to end the replica, or from its unexpected exit. */
+  ending: Ending | undefined
+  readonly #context: ReplicaContext
+  readonly #times: (typeof TIMES)[keyof typeof TIMES]
+  readonly #freeze: FreezeWatch
+  readonly #doubts = new Map<Doubt, string>()
+  readonly #timers = new Map<'start' | 'silence' | 'refusal' | 'drain', number>()
+  /** Set until the replica has shown all that it does at its start. `spentMs` leaves out the outages of the servers. */
+  #start: { limitMs: number; ageMs: number; spentMs: number; pauseMs: number } | undefined
+  #health: { readonly isHealthy: boolean; readonly problem: string | undefined } | undefined
+  #failedChecks = 0
+  #hasSettled = false
+  #isCrowded = false
+  #isKilledOnPurpose = false
+  #shown = { verdict: '', view: '' }
+  #effects: ReplicaEffect[] = []
+
+  constructor(id: number, place: number, context: ReplicaContext) {
+    const { isCommand, healing } = context.settings
+    this.id = id
+    this.place = place
+    this.#context = context
+    this.#times = isCommand ? TIMES.command : TIMES.module
+    this.#freeze = new FreezeWatch(healing?.maxSilenceMs)
+  }
+
+  get state(): ReplicaState {
+    if (this.ending !== undefined) return this.ending.exit === undefined ? 'draining' : 'exited'
+    if (!this.wasUp) return 'starting'
+    if (!this.isInstalled) return 'trial'
+    return this.#doubts.size === 0 ? 'ready' : 'unready'
+  }
+
+  /** Whether it has its place, and is ready or unready. */
+  get isUp(): boolean {
+    return this.wasUp && this.isInstalled && this.ending === undefined
+  }
+
+  /** Whether the stable port may use it while no replica is ready. */
+  get isFallback(): boolean {
+    const { failOpen } = this.#context.settings
+    return this.isUp && this.doubt(failOpen ? ['instance', 'check', 'node'] : ['instance']) === undefined
+  }
+
+  /** Whether it has failed the agent's check so often that it should be replaced. */
+  get isFailing(): boolean {
+    return this.#failedChecks >= Math.max(1, this.process?.check?.maxFailures ?? Infinity)
+  }
+
+  /** Why it is not ready, or why it ends. */
+  get problem(): string | undefined {
+    if (this.ending !== undefined) return this.ending.problem
+    return this.wasUp ? this.doubt() : this.reports.nodeProblem
+  }
+
+  /** Whether its end is a sign of a crash loop. */
+  get isKilledOnPurpose(): boolean {
+    return this.#isKilledOnPurpose
+  }
+
+  get wakeAtMs(): number | undefined {
+    return this.#timers.size === 0 ? undefined : Math.min(...this.#timers.values())
+  }
+
+  /** Describes a doubt that is not among the `ignored`. */
+  doubt(ignored: readonly Doubt[] = []): string | undefined {
+    return [...this.#doubts].find(([doubt]) => !ignored.includes(doubt))?.[1]
+  }
+
+  step(event: ReplicaEvent & { readonly nowMs: number }): readonly ReplicaEffect[] {
+    if (this.state === 'exited') return []
+    this.#effects = []
+    this.#handle(event, event.nowMs)
+    this.#takeReports()
+    this.#publish()
+    return this.#effects
+  }
+
+  #handle(event: ReplicaEvent, nowMs: number): void {
+    switch (event.type) {
+      case 'spawned':
+        this.process = { pid: event.pid, port: event.port, check: event.check }
+        if (event.check !== undefined) this.#health = { isHealthy: false, problem: undefined }
+        if (this.ending !== undefined) return
+        this.#start = { limitMs: this.#context.startTimeout.ms, ageMs: 0, spentMs: 0, pauseMs: 0 }
+        return this.#pauseStart(Math.min(this.#times.firstProbeMs, this.#start.limitMs), nowMs)
+      case 'reported':
+        return this.#onReport(event.report, event.sender, nowMs)
+      case 'senderEnded':
+        if (this.#freeze.isOldest(event.sender)) this.#endSilence()
+        this.#freeze.onEnded(event.sender)
+        return this.reports.forget(event.sender)
+      case 'checked':
+        return this.#onChecked(event, nowMs)
+      case 'probed':
+        return this.#onProbed(event.host, nowMs)
+      case 'polled':
+        return this.#onPolled(event.isStopped)
+      case 'measured':
+        this.isWithinMemoryLimit = event.memoryBytes <= (this.#context.settings.maxMemoryBytes ?? Infinity)
+        return
+      case 'refused':
+        if (this.#doubts.has('refused') || this.ending !== undefined) return
+        this.#setDoubt('refused', `it refuses connections on port ${this.process!.port}`)
+        return void this.#effects.push({ type: 'probe' })
+      case 'crowded':
+        this.#isCrowded = event.isCrowded
+        return
+      case 'installed':
+        this.isInstalled = true
+        return
+      case 'forgiven':
+        this.#failedChecks = 0
+        return
+      case 'stop':
+        return this.#stop(event.problem, nowMs)
+      case 'killedOnPurpose':
+        this.#isKilledOnPurpose = true
+        return
+      case 'drained':
+        if (this.#timers.delete('drain')) this.#askToEnd()
+        return
+      case 'exited':
+        return this.#onExit(event.exit)
+      case 'woke':
+        return this.#onWake(nowMs)
+    }
+  }
+
+  #onWake(nowMs: number): void {
+    for (const [timer, atMs] of [...this.#timers]) {
+      if (atMs > nowMs || !this.#timers.delete(timer)) continue
+      if (timer === 'start') this.#probeStart(nowMs)
+      if (timer === 'silence') this.#setDoubt('silent', 'its event loop is blocked')
+      if (timer === 'refusal') this.#effects.push({ type: 'probe' })
+      if (timer === 'drain') this.#askToEnd()
+    }
+  }
+
+  #onReport(report: ReplicaReport, sender: Sender, nowMs: number): void {
+    const speaksForReplica = this.reports.speaksForReplica(sender)
+    this.reports.add(report, sender)
+    switch (report.type) {
+      case 'alive':
+        return this.#onHeartbeat(sender, nowMs)
+      case 'mayBlock':
+        this.#freeze.maxSilenceMs = Math.max(this.#freeze.maxSilenceMs, report.forMs)
+        return
+      case 'opened':
+        return this.#reach(Stage.connected)
+      case 'registered':
+        return this.#reach(Stage.announced)
+      case 'role':
+        if (speaksForReplica) this.#reach(Stage.announced)
+        return
+      case 'health':
+        if (speaksForReplica && report.needsRestart === true) this.#stop(undefined, nowMs)
+        return
+      case 'unusable':
+        this.reports.nodeProblem = report.message
+        return
+      default:
+    }
+  }
+
+  #takeReports(): void {
+    const { nodeProblem, instances } = this.reports
+    const failing = instances.find(({ state, port }) => state === 'failing' && port === this.process?.port)
+    this.#setDoubt('node', nodeProblem)
+    // The check's own message could contain a secret, and every application can read an agent's record.
+    this.#setDoubt('instance', failing && `the health check of the service ${failing.serviceName} fails`)
+  }
+
+  #onHeartbeat(sender: Sender, nowMs: number): void {
+    const { isCommand, hasStablePort } = this.#context.settings
+    // A module promises heartbeats only by opening its channel.
+    if (sender === CHANNEL || isCommand) this.#freeze.onHeartbeat(sender)
+    if (!hasStablePort || !this.#freeze.isOldest(sender)) return
+    this.#endSilence()
+    this.#timers.set('silence', nowMs + SILENCE_TIMEOUT_MS)
+  }
+
+  #endSilence(): void {
+    this.#timers.delete('silence')
+    this.#doubts.delete('silent')
+  }
+
+  #onPolled(isStopped: boolean): void {
+    if (this.ending !== undefined) return
+    this.#setDoubt('stopped', isStopped ? 'a signal has stopped it' : undefined)
+    const { maxSilenceMs } = this.#freeze
+    if (this.#freeze.check(isStopped)) this.#kill(`it was frozen for ${maxSilenceMs} ms`, maxSilenceMs)
+  }
+
+  #onChecked(
+    { isHealthy, problem }: { isHealthy: boolean; problem: string | undefined },
+    nowMs: number,
+  ): void {
+    this.#health = { isHealthy, problem }
+    if (problem !== undefined) this.#doubts.set('check', `a check fails: ${problem}`)
+    else if (isHealthy) this.#doubts.delete('check')
+    this.#failedChecks = this.wasUp && problem !== undefined ? this.#failedChecks + 1 : 0
+    // With `failOpen`, the rollout machine decides, because it knows the other replicas.
+    if (this.isFailing && !(this.#context.settings.failOpen && this.isInstalled))
+      this.#stop(this.#doubts.get('check'), nowMs)
+    this.#reach(Stage.runs)
+  }
+
+  #pauseStart(pauseMs: number, nowMs: number): void {
+    this.#start!.pauseMs = pauseMs
+    this.#timers.set('start', nowMs + pauseMs)
+  }
+
+  /** Adds up pauses instead of reading the clock, so that a suspended machine does not time its replicas out. */
+  #probeStart(nowMs: number): void {
+    const start = this.#start!
+    start.ageMs += start.pauseMs
+    // Without servers, another replica would get no further.
+    if (this.#context.hasServers()) start.spentMs += start.pauseMs
+    if (this.#lacksEndpoint || (this.stage < Stage.listens && !this.reports.hasJoiner))
+      this.#effects.push({ type: 'probe' })
+    else this.#continueStart(Stage.runs, nowMs)
+  }
+
+  #onProbed(host: string | undefined, nowMs: number): void {
+    if (this.ending !== undefined) return
+    if (host !== undefined) {
+      this.endpoint = { host, port: this.process!.port }
+      this.#doubts.delete('refused')
+    }
+    if (this.#doubts.has('refused')) this.#timers.set('refusal', nowMs + REFUSED_PROBE_INTERVAL_MS)
+    if (this.#start !== undefined && !this.#timers.has('start'))
+      this.#continueStart(host === undefined ? Stage.runs : Stage.listens, nowMs)
+  }
+
+  #continueStart(stage: Stage, nowMs: number): void {
+    const { limitMs, ageMs, spentMs } = this.#start!
+    this.#hasSettled = ageMs >= Math.min(this.#times.settleMs, limitMs)
+    this.#reach(stage)
+    if (spentMs < limitMs && !(this.wasUp && this.stage === Stage.announced))
+      return this.#pauseStart(Math.min(50 + ageMs / 10, 1_000), nowMs)
+    this.#start = undefined
+    // One of the first replicas may have counted as up before the others showed what the program does.
+    if (this.wasUp && (this.#health !== undefined || this.stage >= this.#context.expectedStage())) return
+    this.#context.startTimeout.onExceeded(limitMs)
+    this.#kill(`it was not up after ${Math.round(limitMs)} ms: ${this.#whyNotUp()}`)
+  }
+
+  /** What a replica does after its start, for example as a new leader, says nothing about the start of the next. */
+  #reach(stage: Stage): void {
+    if (this.#start === undefined) return
+    const hasAdvanced = stage > this.stage
+    if (hasAdvanced) this.stage = stage
+    const comesUp = !this.wasUp && this.#whyNotUp() === undefined
+    this.wasUp ||= comesUp
+    if (comesUp || (this.wasUp && hasAdvanced)) this.#context.startTimeout.onUp(this.#start.spentMs)
+  }
+
+  get #lacksEndpoint(): boolean {
+    return this.#context.settings.hasStablePort && this.endpoint === undefined
+  }
+
+  #whyNotUp(): string | undefined {
+    if (this.#lacksEndpoint) return `it does not listen on port ${this.process!.port}, which it got in PORT`
+    return whyNotUp({
+      stage: this.stage,
+      expected: this.#context.expectedStage(),
+      isJoining: this.reports.hasJoiner && this.reports.member === undefined,
+      hasSettled: this.#hasSettled,
+      health: this.#health,
+    })
+  }
+
+  #stop(problem: string | undefined, nowMs: number): void {
+    if (this.ending !== undefined) return
+    const { hasStablePort, graceMs = this.#times.graceMs } = this.#context.settings
+    // A replica that is no fallback may never answer.
+    const timeoutMs = this.isFallback ? graceMs : Math.min(graceMs, SILENCE_TIMEOUT_MS)
+    this.#end({ problem: problem ?? this.reports.nodeProblem, isDismissed: problem === undefined })
+    if (!hasStablePort || this.endpoint === undefined) return this.#askToEnd()
+    this.#timers.set('drain', nowMs + timeoutMs)
+    this.#effects.push({ type: 'drain', port: this.endpoint.port })
+  }
+
+  #askToEnd(): void {
+    this.#effects.push({ type: 'askToEnd', graceMs: this.#context.settings.graceMs ?? this.#times.graceMs })
+  }
+
+  #kill(reason: string, frozenForMs?: number): void {
+    this.#end({ problem: reason, isDismissed: false, frozenForMs })
+    this.#effects.push({ type: 'kill', reason })
+  }
+
+  #onExit(exit: NodeExit): void {
+    const { ending } = this
+    // A shell reports SIGTERM as exit code 143.
+    const isOrderly =
+      ending !== undefined && (exit.code === 0 || exit.code === 143 || exit.signal === 'SIGTERM')
+    const problem =
+      ending === undefined
+        ? (this.reports.nodeProblem ?? describeExit(exit))
+        : (ending.problem ?? (isOrderly ? undefined : describeExit(exit)))
+    this.#end({ isDismissed: false, ...ending, problem, exit })
+  }
+
+  #end(ending: Ending): void {
+    this.ending = ending
+    this.#start = undefined
+    this.#timers.clear()
+  }
+
+  #setDoubt(doubt: Doubt, text: string | undefined): void {
+    if (text === undefined) this.#doubts.delete(doubt)
+    else this.#doubts.set(doubt, text)
+  }
+
+  #publish(): void {
+    const { state, problem, process, reports } = this
+    const verdict: AgentVerdict = {
+      state,
+      isVouched:
+        this.ending === undefined &&
+        // Without a check, the listing itself may be what makes the replica count as up.
+        (this.wasUp || this.#health === undefined) &&
+        !this.#doubts.has('check') &&
+        !this.#doubts.has('refused'),
+      isCrowded: this.#isCrowded,
+      checkIntervalMs: process?.check?.intervalMs,
+    }
+    const shown = {
+      verdict: process === undefined || state === 'exited' ? this.#shown.verdict : JSON.stringify(verdict),
+      view: JSON.stringify([state, problem, process?.pid, reports.member, reports.nodeIds, reports.leads]),
+    }
+    // The verdict comes first, so that a replica leaves the registry before it is asked to end.
+    if (shown.verdict !== this.#shown.verdict) this.#effects.unshift({ type: 'verdict', verdict })
+    if (shown.view !== this.#shown.view) this.#effects.push({ type: 'changed' })
+    this.#shown = shown
+  }
+
+  validate(): void {
+    const { state } = this
+    if (state === 'starting' && this.process !== undefined)
+      assert(this.#start !== undefined, 'a start has a timeout')
+    if (state === 'exited') assert(this.#timers.size === 0, 'an exited replica waits for nothing')
+    if (this.wasUp) assert(!this.#lacksEndpoint, 'a replica behind a stable port listens before it is up')
+  }
+
+  inspect(): unknown {
+    const { id, place, state, stage, problem } = this
+    return { id, place, state, stage, problem, failedChecks: this.#failedChecks }
+  }
+}
+
+export interface Ending {
+  /** What went wrong. Absent in a graceful stop. */
+  readonly problem: string | undefined
+  /** The agent has stopped the replica without a fault of the replica, so its exit is no failure. */
+  readonly isDismissed: boolean
+  readonly frozenForMs?: number | undefined
+  /** Set once all its processes have ended. */
+  readonly exit?: NodeExit | undefined
+}
+
+function describeExit({ code, signal, error }: NodeExit): string {
+  if (error !== undefined) return `it could not be started: ${error.message}`
+  return signal === null ? `it ended with exit code ${code}` : `it was killed (${signal})`
+}

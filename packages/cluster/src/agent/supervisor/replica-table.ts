@@ -1,0 +1,145 @@
+import { commonStage, sharedStage, Stage, StartTimeout } from './readiness.ts'
+import { ReplicaMachine } from './replica-machine.ts'
+import type { SupervisorSettings } from './settings.ts'
+
+/** One numbered position on a host. Its replicas follow each other. */
+export interface Place {
+  readonly replica: ReplicaMachine
+  readonly restarts: number
+  /** The latest replica here that was up. */
+  lastUp?: ReplicaMachine | undefined
+  /** How far the next replica must get. It is fixed when `lastUp` begins to end, before others take over its roles. */
+  expected?: Stage | undefined
+  isUnusable?: boolean
+}
+
+/** How many places an agent fills. The `vacant` places below `count` get no replica. */
+export interface Desire {
+  readonly count: number
+  readonly vacant: readonly number[]
+}
+
+export function includes({ count, vacant }: Desire, place: number): boolean {
+  return place < count && !vacant.includes(place)
+}
+
+export function sizeOf({ count, vacant }: Desire): number {
+  return count - new Set(vacant.filter(place => place < count)).size
+}
+
+export interface LaunchOptions {
+  /** How far the replica must get, whatever the others have done. */
+  readonly atLeast?: Stage | undefined
+  /** A slow start is expected, so exceeding the start timeout does not raise it. */
+  readonly mayHang?: boolean | undefined
+}
+
+/** The replicas of one agent. The supervisor changes this table, and the rollout machine and the views read it. */
+export class ReplicaTable {
+  readonly settings: SupervisorSettings
+  readonly startTimeout: StartTimeout
+  /** Each replica by id, from its launch until its sessions have ended. */
+  readonly running = new Map<number, ReplicaMachine>()
+  readonly places = new Map<number, Place>()
+  /** The places that have a replica now. They can exceed the agent's share while a surplus replica is still needed. */
+  filled: Desire = { count: 0, vacant: [] }
+  hasServers = false
+  /** Whether another host has a ready replica of this program. */
+  isReadyElsewhere = false
+  #launches = 0
+
+  constructor(settings: SupervisorSettings) {
+    this.settings = settings
+    this.startTimeout = new StartTimeout(settings.healing?.startTimeoutMs)
+  }
+
+  get sorted(): readonly Place[] {
+    return [...this.places.values()].sort((a, b) => a.replica.place - b.replica.place)
+  }
+
+  /** The present replica of each place that should have one. */
+  get wanted(): readonly ReplicaMachine[] {
+    return this.sorted.map(({ replica }) => replica).filter(({ place }) => includes(this.filled, place))
+  }
+
+  get ready(): readonly ReplicaMachine[] {
+    return this.wanted.filter(({ state }) => state === 'ready')
+  }
+
+  /** The replicas that get new requests from the stable port. */
+  get routed(): readonly ReplicaMachine[] {
+    const { ready } = this
+    return ready.length > 0 ? ready : this.wanted.filter(({ isFallback }) => isFallback)
+  }
+
+  /** The successor that runs beside the replica of its place. */
+  get beside(): ReplicaMachine | undefined {
+    return [...this.running.values()].find(({ isInstalled }) => !isInstalled)
+  }
+
+  get hasSparePort(): boolean {
+    return (
+      [...this.running.values()].filter(({ state }) => state !== 'exited').length < this.settings.maxReplicas
+    )
+  }
+
+  wantedAt(place: number): ReplicaMachine | undefined {
+    return includes(this.filled, place) ? this.places.get(place)?.replica : undefined
+  }
+
+  /** Returns `undefined` for a replica that does not have its place. */
+  placeOf(replica: ReplicaMachine): Place | undefined {
+    const place = this.places.get(replica.place)
+    return place?.replica === replica ? place : undefined
+  }
+
+  /** Adds a replica that has no place yet. */
+  add(place: number, { atLeast = Stage.runs, mayHang = false }: LaunchOptions = {}): ReplicaMachine {
+    const { settings, startTimeout } = this
+    const { lastUp, expected } = this.places.get(place) ?? {}
+    const common = expected ?? this.#commonStage()
+    // In a new place, a program may wait for the leadership before it listens.
+    const learned = lastUp === undefined ? commonStage([common, Stage.connected]) : common
+    const replica = new ReplicaMachine(++this.#launches, place, {
+      settings,
+      startTimeout: mayHang ? new StartTimeout(startTimeout.ms) : startTimeout,
+      expectedStage: () => Math.max(atLeast, learned, this.#sharedStage()) as Stage,
+      hasServers: () => this.hasServers,
+    })
+    this.running.set(replica.id, replica)
+    return replica
+  }
+
+  /** Gives a replica its place. Returns whether it replaces another. */
+  install(replica: ReplicaMachine): boolean {
+    const { lastUp, expected, restarts = -1 } = this.places.get(replica.place) ?? {}
+    this.places.set(replica.place, { replica, restarts: restarts + 1, lastUp, expected })
+    return restarts >= 0
+  }
+
+  /** Notes how far the replica of a place has got. Returns whether it has just come up. */
+  learnFrom(replica: ReplicaMachine): boolean {
+    const place = this.placeOf(replica)
+    if (place === undefined || !replica.wasUp) return false
+    const isNew = place.lastUp !== replica
+    if (isNew) Object.assign(place, { lastUp: replica, expected: undefined })
+    if (replica.ending !== undefined) place.expected ??= this.#commonStage()
+    return isNew
+  }
+
+  /** Forgets the surplus places whose replicas have ended. */
+  prune(): void {
+    for (const [index, { replica }] of this.places)
+      if (index >= this.filled.count && !this.running.has(replica.id)) this.places.delete(index)
+  }
+
+  #commonStage(): Stage {
+    return commonStage(this.sorted.flatMap(({ lastUp }) => lastUp?.stage ?? []))
+  }
+
+  /** Only some replicas of a module may join the cluster. */
+  #sharedStage(): Stage {
+    if (!this.settings.isCommand) return Stage.runs
+    return sharedStage(this.wanted.filter(({ isUp }) => isUp).map(({ stage }) => stage))
+  }
+}

@@ -1,0 +1,16 @@
+import type { HealerOptions } from './healer-machine.ts'
+
+/** The options of an agent that its decisions depend on. */
+export interface SupervisorSettings {
+  /** `false`: the program is a module with an IPC channel. */
+  readonly isCommand: boolean
+  readonly hasStablePort: boolean
+  /** See `AgentSettings.failOpen`. */
+  readonly failOpen: boolean
+  /** How many replicas can have a port at the same time. */
+  readonly maxReplicas: number
+  readonly graceMs?: number | undefined
+  readonly overlap?: boolean | undefined
+  readonly maxMemoryBytes?: number | undefined
+  readonly healing?: HealerOptions | undefined
+}
