@@ -1,5 +1,5 @@
 // app.ts
-import { connectCluster, reachableAddress } from 'conclave'
+import { connectCluster, reachableAddress, type Leadership } from 'conclave'
 import Fastify from 'fastify'
 import { z } from 'zod'
 
@@ -35,6 +35,5 @@ app.get('/version', () => 'version 1')
 
 await app.listen({ host: await reachableAddress(cluster.zk), port: Number(process.env['PORT'] ?? 0) })
 await shop.register(app.server)
-await shop.lead(({ fencingToken }) => console.log(`${process.pid} leads in term ${fencingToken}`), {
-  preferReady: true,
-})
+const announce = ({ fencingToken }: Leadership) => console.log(`${process.pid} leads in term ${fencingToken}`)
+await shop.lead(announce, { preferReady: true })
