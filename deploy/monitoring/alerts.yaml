@@ -30,6 +30,22 @@ groups:
           summary: The program {{ $labels.program }} of {{ $labels.job }} is in a crash loop, or lacks copies.
           runbook_url: docs/guides/alerts.md#conclaveprogramfailing
 
+      - alert: ConclaveServiceLeaderless
+        expr: max by (job, service) (conclave_service_leaderless) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: The service {{ $labels.service }} of {{ $labels.job }} has no leader.
+          runbook_url: docs/guides/alerts.md#conclaveserviceleaderless
+
+      - alert: ConclaveServiceUnreachable
+        expr: max by (job, service, address) (conclave_service_unreachable) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Callers cannot reach the service {{ $labels.service }} of {{ $labels.job }} at {{ $labels.address }}.
+          runbook_url: docs/guides/alerts.md#conclaveserviceunreachable
+
       - alert: ConclaveServerDown
         expr: min by (job) (conclave_troubles{kind="serverDown"}) > 0
         for: 10m

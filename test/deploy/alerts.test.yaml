@@ -34,6 +34,40 @@ tests:
               summary: The program web of shop is in a crash loop, or lacks copies.
               runbook_url: docs/guides/alerts.md#conclaveprogramfailing
 
+  - name: a service has no leader, and gets one again
+    interval: 1m
+    input_series:
+      - {
+          series: 'conclave_service_leaderless{job="shop", instance="a", service="cart"}',
+          values: _ 1x2 stale,
+        }
+    alert_rule_test:
+      - { eval_time: 1m, alertname: ConclaveServiceLeaderless }
+      - eval_time: 2m
+        alertname: ConclaveServiceLeaderless
+        exp_alerts:
+          - exp_labels: { severity: critical, job: shop, service: cart }
+            exp_annotations:
+              summary: The service cart of shop has no leader.
+              runbook_url: docs/guides/alerts.md#conclaveserviceleaderless
+      - { eval_time: 4m, alertname: ConclaveServiceLeaderless }
+
+  - name: a replica is unreachable, and answers again
+    interval: 1m
+    input_series:
+      - series: 'conclave_service_unreachable{job="shop", instance="a", service="cart", address="10.0.0.2:80"}'
+        values: _ 1x2 stale
+    alert_rule_test:
+      - { eval_time: 1m, alertname: ConclaveServiceUnreachable }
+      - eval_time: 2m
+        alertname: ConclaveServiceUnreachable
+        exp_alerts:
+          - exp_labels: { severity: critical, job: shop, service: cart, address: '10.0.0.2:80' }
+            exp_annotations:
+              summary: Callers cannot reach the service cart of shop at 10.0.0.2:80.
+              runbook_url: docs/guides/alerts.md#conclaveserviceunreachable
+      - { eval_time: 4m, alertname: ConclaveServiceUnreachable }
+
   - name: no gateway was ever scraped
     interval: 1m
     input_series: []

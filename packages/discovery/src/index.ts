@@ -28,6 +28,8 @@ export type { HealthCheck, HealthCheckPlatform, HealthResult } from './health/he
 export type { HealthThresholds } from './health/health-machine.ts'
 export { HealthMonitor, type Health, type HealthOptions } from './health/health-monitor.ts'
 export type { ClosableServer, RegisterOptions } from './leave-on-close.ts'
+export type { ErrorIdentity } from './problems/problem-record.ts'
+export * from './problems/read-problems.ts'
 export type { InstanceResponse } from './provider/service-fetch.ts'
 export {
   ServiceProvider,

@@ -1,5 +1,6 @@
 import type { Cluster, ClusterObserver, JobInfo } from '@conclave/cluster'
 import { type Clock, type Timer } from '@conclave/core'
+import type { ServiceProblem } from '@conclave/discovery'
 import type { NodeTasks } from './contract/recent-tasks.ts'
 import type { ClusterView, Figures, JobCondition } from './contract/view.ts'
 import { ElectionMonitor } from './elections/election-monitor.ts'
@@ -11,6 +12,7 @@ import { findTroubles } from './troubles/find-troubles.ts'
 import type { Probe } from './troubles/probe.ts'
 import { probeQueues, waitingIn } from './troubles/queue-facts.ts'
 import { ServerFacts } from './troubles/server-facts.ts'
+import { probeServices } from './troubles/service-facts.ts'
 
 /** Changes within this time are coalesced into one new view. */
 const GATHER_MS = 50
@@ -43,6 +45,7 @@ interface MonitorSources {
 /** Keeps the model of a cluster up to date. */
 export class ClusterMonitor {
   readonly elections: ElectionMonitor
+  readonly serviceProblems: Probe<readonly ServiceProblem[]>
   readonly #cluster: Cluster
   readonly #clock: Clock
   readonly #handler: MonitorHandler
@@ -58,6 +61,7 @@ export class ClusterMonitor {
 
   constructor({ cluster, servers, trends }: MonitorSources, clock: Clock, handler: MonitorHandler) {
     this.elections = new ElectionMonitor(cluster.zk, clock, () => this.#changed())
+    this.serviceProblems = probeServices(cluster.zk, clock)
     this.#cluster = cluster
     this.#clock = clock
     this.#handler = handler
@@ -72,6 +76,7 @@ export class ClusterMonitor {
     this.#serverFacts.refresh(true)
     this.elections.tick(true)
     void this.#queues.refresh()
+    void this.serviceProblems.refresh()
     return this.#describe()
   }
 
@@ -121,7 +126,11 @@ export class ClusterMonitor {
     )
     const absences = new Map(unreachable.map(({ nodeId, absence }) => [nodeId, absence]))
     const nodes = view.nodes.map(node => ({ ...node, absence: absences.get(node.id) }))
-    const probed = { ...this.#serverFacts.current, queues: this.#queues.result }
+    const probed = {
+      ...this.#serverFacts.current,
+      queues: this.#queues.result,
+      serviceProblems: this.serviceProblems.result,
+    }
     const troubles = findTroubles({ ...view, ...probed, unreachable, versionProblems, damage, hubs })
     return {
       ...view,
@@ -152,6 +161,7 @@ export class ClusterMonitor {
     // Views and figures cost time for each node.
     if (!this.#handler.isWatched()) return void (this.#last = '')
     void this.#queues.refresh()
+    void this.serviceProblems.refresh()
     this.#handler.onFigures({ ...this.figures, waitingInQueues: waitingIn(this.#queues.result) })
     this.#tellView()
   }

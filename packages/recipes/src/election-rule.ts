@@ -8,9 +8,18 @@ const NAMED = 'named-'
 
 /** The name of a new candidate, between its GUID and its sequence number. */
 export function candidateName(priority: number, process?: CandidateProcess): string {
-  // A dash in the host name could look like one of the other marks.
-  const label = process && `${process.pid}@${process.host.replaceAll('-', '~').replace(/[^\w.~]/g, '_')}-`
+  const label = process && `${process.pid}@${labelOf(process.host)}-`
   return `${label ?? ''}${priority === 0 ? '' : `p${priority}-`}${LATCH}`
+}
+
+/** Replaces each dash, because a dash in the host name could look like one of the other marks. */
+function labelOf(host: string): string {
+  return host.replaceAll('-', '~').replace(/[^\w.~]/g, '_')
+}
+
+/** Compares host names as far as a candidate's name preserves them. @internal */
+export function isSameHost(first: string, second: string): boolean {
+  return labelOf(first) === labelOf(second)
 }
 
 /** A candidate shows its process in its znode's name, because the data belongs to the user. */

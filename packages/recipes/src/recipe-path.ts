@@ -10,6 +10,9 @@ export const RECIPE_ROOTS = {
   service: '/services',
 } as const
 
+/** Processes report the outages of services below this znode. @internal */
+export const SERVICE_PROBLEMS_ROOT = '/service-problems'
+
 /** An absolute path passes through, so that a program keeps its existing znodes. Throws `UsageError`. @internal */
 export function recipePath(kind: keyof typeof RECIPE_ROOTS, name: string): string {
   const invalid = (problem: string): Error =>

@@ -17,6 +17,10 @@ const MEANINGS: readonly (readonly [pattern: RegExp, meaning: string])[] = [
   [/^\/config\//, 'A configuration. Services & locks shows its history.'],
   [/^\/config-rejections(\/|$)/, 'The running processes whose schema rejects a stored configuration.'],
   [/^\/elections(\/|$)/, 'The elections among your programs. The overview shows their leaders.'],
+  [
+    /^\/service-problems(\/|$)/,
+    'The running processes that cannot lead a service, or cannot reach its replicas.',
+  ],
   [/^\/zookeeper(\/|$)/, "The server's own znodes. Nobody can delete them."],
 ]
 

@@ -1,7 +1,14 @@
 // One HTTP request to one instance, and the rules that say whether it may be sent again.
 
 import { types } from 'node:util'
-import { formatEndpoint, TimeoutError, UsageError, type Clock, type Timer } from '@conclave/core'
+import {
+  formatEndpoint,
+  TimeoutError,
+  UsageError,
+  type Clock,
+  type Endpoint,
+  type Timer,
+} from '@conclave/core'
 import { isFailureToConnect } from '../fetch-failure.ts'
 import type { ServiceInstance } from '../service-instance.ts'
 import { followWeakly } from './weak-follower.ts'
@@ -21,9 +28,16 @@ export interface ServiceRequestInit extends RequestInit {
 
 export type Address = Pick<ServiceInstance, 'address' | 'port' | 'sslPort'>
 
+/** Learns of each attempt, and of each response. */
+export interface CallObserver {
+  onCall(address: Address): void
+  onResponse(address: Address, response: Response): void
+}
+
 export interface Transport {
   readonly clock: Clock
   readonly fetch: typeof fetch
+  readonly observer?: CallObserver | undefined
 }
 
 /** `wasSent`: the instance may have processed the request. */
@@ -96,8 +110,11 @@ export class ServiceRequest {
    */
   async send(address: Address, isLost: () => boolean): Promise<Attempt> {
     this.#deliveries++
+    this.#transport.observer?.onCall(address)
     try {
-      return { response: await this.#fetch(urlOf(address, this.#path), isLost), wasSent: true }
+      const response = await this.#fetch(urlOf(address, this.#path), isLost)
+      this.#transport.observer?.onResponse(address, response)
+      return { response, wasSent: true }
     } catch (error) {
       if (isEndedByCaller(error, this.signal)) throw error
       const wasSent = !isFailureToConnect(error) || this.#init.redirect === 'follow'
@@ -151,9 +168,12 @@ function isEndedByCaller(error: unknown, signal: AbortSignal | undefined): boole
   return types.isNativeError(error) && error.name === 'TypeError' && error.cause === undefined
 }
 
-function urlOf({ address, port, sslPort }: Address, path: string): string {
-  const [scheme, usedPort] = sslPort === null ? ['http', port ?? 80] : ['https', sslPort]
-  return `${scheme}://${formatEndpoint({ host: address, port: usedPort })}${path}`
+export function endpointOf({ address, port, sslPort }: Address): Endpoint {
+  return { host: address, port: sslPort ?? port ?? 80 }
+}
+
+function urlOf(address: Address, path: string): string {
+  return `${address.sslPort === null ? 'http' : 'https'}://${formatEndpoint(endpointOf(address))}${path}`
 }
 
 function isIdempotentByItself({ method = 'GET', headers }: RequestInit): boolean {

@@ -10,8 +10,10 @@ import {
   type OptionNames,
 } from '@conclave/core'
 import { baseName, parentPath } from '@conclave/protocol'
-import { RECIPE_ROOTS, type Leadership } from '@conclave/recipes'
+import type { Leadership } from '@conclave/recipes'
 import { NOTICE_MS } from '../leave-on-close.ts'
+import { electionOf, serviceNameOf } from '../problems/problem-record.ts'
+import { ProblemReporter } from '../problems/problem-reporter.ts'
 import {
   fetchFromAll,
   fetchFromService,
@@ -64,6 +66,7 @@ export class ConnectedService implements Service {
   readonly #registry: ServiceRegistry
   readonly #leader: ServiceLeader
   readonly #route: LeaderRoute
+  readonly #problems: ProblemReporter
   #provider: Promise<RequestContext> | undefined
 
   constructor(zk: ZooKeeper, path: string, options: ServiceOptions = {}) {
@@ -73,12 +76,13 @@ export class ConnectedService implements Service {
       throw new UsageError('strategy must be a function, such as roundRobin()')
     const basePath = parentPath(path)
     this.name = baseName(path)
-    const election = RECIPE_ROOTS.election + (basePath === RECIPE_ROOTS.service ? `/${this.name}` : path)
+    const election = electionOf(serviceNameOf(path))
     this.#zk = zk
     this.#options = providerOptions
     this.#registry = new ServiceRegistry(zk, basePath, { format })
     this.#leader = new ServiceLeader(zk, { election, instances: path }, this.name)
     this.#route = new LeaderRoute(zk, election, this.name)
+    this.#problems = new ProblemReporter(zk, path)
   }
 
   async register<Payload = null>(
@@ -130,7 +134,9 @@ export class ConnectedService implements Service {
     if (options.preferReady !== undefined && typeof options.preferReady !== 'boolean')
       throw new UsageError('preferReady must be true or false')
     checkDuration('drainTimeoutMs', options.drainTimeoutMs)
-    await this.#leader.lead(work, options)
+    // A second call rejects, but leaves the first campaign running.
+    if (this.#leader.isCampaigning) return this.#leader.lead(work, options)
+    await this.#problems.followCampaign(this.#leader.lead(work, options))
   }
 
   asLeader<Result>(work: (leadership: Leadership) => Result | Promise<Result>): Promise<Result> {
@@ -152,7 +158,7 @@ export class ConnectedService implements Service {
     const { clock } = this.#zk.platform
     const deadline = new AbortController()
     const request = new ServiceRequest(
-      { clock, fetch: this.#options.fetch ?? fetch },
+      { clock, fetch: this.#options.fetch ?? fetch, observer: this.#problems },
       path,
       init,
       deadline.signal,

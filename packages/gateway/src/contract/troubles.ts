@@ -28,6 +28,8 @@ export const TroubleKind = z.enum([
   'hubUnhealthy',
   'noSpareHub',
   'programFailing',
+  'serviceLeaderless',
+  'serviceUnreachable',
 ])
 export type TroubleKind = z.infer<typeof TroubleKind>
 
@@ -37,7 +39,9 @@ export const Trouble = z
     kind: TroubleKind.describe('Later releases add kinds.'),
     severity: z
       .enum(['critical', 'warning'])
-      .describe('`critical`: the whole cluster starts no tasks, or a failing program has no ready copy.'),
+      .describe(
+        '`critical`: the whole cluster starts no tasks, a failing program has no ready replica, or a service has no leader.',
+      ),
     title: z.string().describe('What is wrong, for people.'),
     detail: z.string().describe('The cause or the consequence, for people.'),
     count: z.int().min(1).describe('How many things are affected. The texts may name only the first.'),

@@ -8,6 +8,7 @@ import { mayReadData } from '../http/scopes.ts'
 import { clusterMetrics } from '../metrics/cluster-metrics.ts'
 import { formatMetrics } from '../metrics/exposition.ts'
 import { queueMetrics } from '../metrics/queue-metrics.ts'
+import { serviceMetrics } from '../metrics/service-metrics.ts'
 import { backupMetric, certificateMetric, type Certificates } from '../metrics/upkeep-metrics.ts'
 import { Shared } from '../servers/shared.ts'
 
@@ -46,9 +47,14 @@ export function healthRoutes(
       summary: 'Read the figures in the format of Prometheus',
       returns: 'text/plain',
       async handle({ grant }) {
-        const [stats, backupMs] = await Promise.all([queues.get(), backup.get()])
+        const [stats, backupMs] = await Promise.all([
+          queues.get(),
+          backup.get(),
+          monitor.serviceProblems.refresh(),
+        ])
         const metrics = [
           ...clusterMetrics(monitor.view, monitor.figures),
+          ...serviceMetrics(monitor.serviceProblems.result),
           ...queueMetrics(stats),
           backupMetric(backupMs, clock.wallMs()),
           certificateMetric(certificates),

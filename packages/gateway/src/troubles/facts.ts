@@ -1,5 +1,6 @@
 import type { ConnectionState } from '@conclave/client'
 import type { ClusterStatus, QueueStats, WorkerAbsence } from '@conclave/cluster'
+import type { ServiceProblem } from '@conclave/discovery'
 import type { LockGraph } from '@conclave/recipes'
 import type { Server } from '../contract/servers.ts'
 import type { Trouble } from '../contract/troubles.ts'
@@ -22,6 +23,7 @@ export interface Facts extends Pick<
     readonly absence?: WorkerAbsence | undefined
     readonly hasPort?: boolean
   }[]
+  readonly serviceProblems?: readonly ServiceProblem[] | undefined
   readonly versionProblems: readonly string[]
   readonly damage?: ClusterStatus['damage']
   /** `unserved`: no leader has answered for a long time. Absent until the leader has been asked. */

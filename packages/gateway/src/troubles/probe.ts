@@ -3,7 +3,7 @@ import type { Clock } from '@conclave/core'
 /** An older result would mislead. Prometheus scrapes more often than this. */
 const MAX_AGE_MS = 300_000
 
-/** The latest result of an expensive read. Nobody waits for the read, and it happens only on demand. */
+/** The latest result of an expensive read. The read happens only on demand. */
 export class Probe<Result> {
   readonly #clock: Clock
   readonly #restAfter: (readMs: number) => number

@@ -11,7 +11,8 @@ const MAX_ZNODES = 500
 /** A longer list of children could exceed the packet limit. */
 const MAX_CHILDREN = 5_000
 /** These trees belong to other features. */
-const SKIPPED = /^\/(?:conclave|conclave-hub|zookeeper|config|config-history|config-rejections|elections)$/
+const SKIPPED =
+  /^\/(?:conclave|conclave-hub|zookeeper|config|config-history|config-rejections|elections|service-problems)$/
 
 /** @internal */
 export interface FoundElections {

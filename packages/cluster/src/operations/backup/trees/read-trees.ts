@@ -1,7 +1,7 @@
 import { counterOf, type ZooKeeper } from '@conclave/client'
 import { codeOf } from '@conclave/core'
 import { childPath } from '@conclave/protocol'
-import { renumberedVersion } from '@conclave/recipes'
+import { renumberedVersion, SERVICE_PROBLEMS_ROOT } from '@conclave/recipes'
 import { inParallel } from '../../../base/znodes/in-parallel.ts'
 import { listPaths } from '../../../base/znodes/requests.ts'
 import { untilAnswered } from '../../../base/znodes/until-answered.ts'
@@ -39,8 +39,13 @@ export async function* readTrees(zk: ZooKeeper, signal: AbortSignal | undefined)
       if (found.kind !== 'persistent') continue
       const { path, children } = found
       if (isConsulLog(path, children)) yield* await readLog(path, () => ask(() => listPaths(zk, path)), read)
-      else for (const child of children) if (!isReserved(child)) ahead.push(child)
+      else for (const child of children) if (isBackedUp(child)) ahead.push(child)
     }
+}
+
+/** The problems of services describe running processes, so not even their folders are saved. */
+function isBackedUp(path: string): boolean {
+  return !isReserved(path) && path !== SERVICE_PROBLEMS_ROOT
 }
 
 async function readZnode(zk: ZooKeeper, path: string): Promise<FoundZnode> {

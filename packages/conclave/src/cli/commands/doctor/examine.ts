@@ -20,6 +20,7 @@ import {
   type ObservedServer,
 } from './server-findings.ts'
 import { ANSWER_TIMEOUT_MS, observeServer, observeWatchers } from './servers.ts'
+import { examineServices } from './service-findings.ts'
 import { observeTree } from './tree.ts'
 import { mayHaveHerd, znodeFindings } from './znode-findings.ts'
 import { chrootOf, serversOf } from '../../connecting/servers-of.ts'
@@ -96,7 +97,8 @@ export async function examine(
   await using session = zk
   const ofSession = await examineSession(session, requestedTimeoutMs, options)
   const ofClusters = await examineClusters(session, { ...connection, connect: target, signal })
-  const found = merge(merge(ofServers, ofSession), ofClusters)
+  const ofServices = await examineServices(session, signal)
+  const found = [ofSession, ofClusters, ofServices].reduce<Examination>(merge, ofServers)
   return merge(found, await examineTree(session, { asked, target }, options))
 }
 

@@ -22,7 +22,8 @@ export interface Finding {
     | 'registry'
     | 'hub'
     | 'program'
-  /** A server, a hub, a worker, a program, or the path of a znode. */
+    | 'service'
+  /** A server, a hub, a worker, a program, a service, or the path of a znode. */
   readonly where: string
   readonly problem: string
   readonly advice: string

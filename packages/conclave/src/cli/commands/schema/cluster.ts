@@ -188,6 +188,19 @@ export const Status = z.object({
     .describe('The node to which each partition is assigned, from partition 0 on.'),
   elections,
   hasMoreElections: z.boolean().describe('Whether there are more than 100. `conclave locks` lists all.'),
+  serviceProblems: z
+    .array(
+      z.object({
+        service: z.string().describe('The name, or the path of a service outside `/services`.'),
+        kind: z.string().describe('`noLeader` or `unreachable`. Later releases may add kinds.'),
+        address: z.string().optional().describe('The `host:port` that is unreachable.'),
+        error: z.object({ name: z.string(), code: z.string().optional() }),
+        processes: z.array(z.string()).describe('The `host:pid` of up to 20 processes that report it.'),
+        message: z.string().describe('The problem, for people.'),
+      }),
+    )
+    .optional()
+    .describe('Up to 100 outages of your services. Absent if there are none.'),
   jobs: z.array(JobDetails).describe('The oldest first.'),
   queues: z
     .array(contract.QueueDetails)

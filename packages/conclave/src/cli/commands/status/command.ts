@@ -27,8 +27,9 @@ import { queuesIfServed } from '../../connecting/live-queues.ts'
 import { describeHubs } from './describe-hubs.ts'
 import { describeQueues } from './describe-queues.ts'
 import { describeStore } from './describe-store.ts'
-import { describeElections, hasOnlyElections, listElections, type ListedElections } from './elections.ts'
+import { describeElections, hasOnlyServices, listElections, type ListedElections } from './elections.ts'
 import { describeReleases, releasesOf, type Release } from './releases.ts'
+import { describeServiceProblems, listServiceProblems, type DescribedProblem } from './service-problems.ts'
 import { describeSingleCopies, singleCopiesOf } from './single-copies.ts'
 import { describeMixedCode } from '../../terminal/describe-code.ts'
 import { describePrograms, ownProgramsOf } from '../../terminal/describe-programs.ts'
@@ -52,6 +53,7 @@ interface LiveStatus extends ClusterStatus, ListedElections {
   readonly queues: readonly QueueStats[] | null
   readonly store: StoreHealth | undefined
   readonly singleCopies?: readonly SingleCopies[] | undefined
+  readonly serviceProblems?: readonly DescribedProblem[] | undefined
 }
 
 /** `conclave status`: what a cluster is doing. */
@@ -65,17 +67,19 @@ export function statusCommand(): Command {
 }
 
 async function status(options: StatusOptions, command: Command): Promise<void> {
-  await withCluster({ ...options, needsNoCluster: hasOnlyElections }, command, async (cluster, signal) => {
+  await withCluster({ ...options, needsNoCluster: hasOnlyServices }, command, async (cluster, signal) => {
     // A frozen leader makes both wait.
-    const [live, queues, elections] = await Promise.all([
+    const [live, queues, elections, serviceProblems] = await Promise.all([
       LiveNodes.observe(cluster, signal),
       queuesIfServed(cluster, signal),
       listElections(cluster.zk, signal),
+      listServiceProblems(cluster.zk, signal),
     ])
     await using _ = live
     const now = {
       ...(await statusOf(live, queues)),
       ...elections,
+      ...(serviceProblems.length > 0 && { serviceProblems }),
       singleCopies: await singleCopiesOf(cluster, live),
     }
     const isLeaderReached = !live.silent.includes(now.leader?.nodeId ?? '')
@@ -146,6 +150,7 @@ function describe(status: LiveStatus, isLeaderReached: boolean): Shown {
       ? []
       : [`partitions ${partitions.length}`, ...describePartitions(partitions)]),
     ...describeElections(status),
+    ...describeServiceProblems(status.serviceProblems),
     `jobs     ${jobs.length}`,
     ...jobs.flatMap(job => [
       shown`  ${job.id}  ${job.task}  ${describeJob(job)}`,

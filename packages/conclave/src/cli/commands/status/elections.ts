@@ -2,6 +2,7 @@ import type { ZooKeeper } from '@conclave/client'
 import type { ElectionState } from '@conclave/recipes'
 import { describeElection } from '../../terminal/describe-election.ts'
 import { shown, type Shown } from '../../terminal/shown.ts'
+import { listServiceProblems } from './service-problems.ts'
 
 export interface ListedElections {
   readonly elections?: readonly ElectionState[]
@@ -15,9 +16,10 @@ export async function listElections(zk: ZooKeeper, signal?: AbortSignal): Promis
 }
 
 /** A service without queues or agents creates no cluster, but it has a status. */
-export async function hasOnlyElections(zk: ZooKeeper): Promise<boolean> {
+export async function hasOnlyServices(zk: ZooKeeper): Promise<boolean> {
   const { clusterNames } = await import('@conclave/cluster')
-  return (await clusterNames(zk)).length === 0 && (await listElections(zk)).elections.length > 0
+  if ((await clusterNames(zk)).length > 0) return false
+  return (await listElections(zk)).elections.length > 0 || (await listServiceProblems(zk)).length > 0
 }
 
 export function describeElections({ elections = [], hasMoreElections }: ListedElections): readonly Shown[] {

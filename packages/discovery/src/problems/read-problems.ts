@@ -1,0 +1,96 @@
+import type { ZooKeeper } from '@conclave/client'
+import { childPath, pathProblem } from '@conclave/protocol'
+import { ifReadable, readElection, SERVICE_PROBLEMS_ROOT } from '@conclave/recipes'
+import {
+  decodeProblemRecord,
+  electionOf,
+  serviceOfFolder,
+  type ErrorIdentity,
+  type ProblemRecord,
+  type RecordKind,
+} from './problem-record.ts'
+
+const MAX_SERVICES = 100
+/** For each service and kind. */
+const MAX_RECORDS = 20
+const MAX_PROBLEMS = 100
+const MAX_NAMED_PROCESSES = 3
+
+/** An outage of a service, as its replicas and callers report it. @internal */
+export interface ServiceProblem {
+  /** The name, or the path of a service outside `/services`. */
+  readonly service: string
+  /** `noLeader`: `lead` has rejected, and no candidate is left. `unreachable`: calls cannot connect to a listed address. */
+  readonly kind: 'noLeader' | 'unreachable'
+  /** The `host:port` that is unreachable. */
+  readonly address?: string | undefined
+  /** The error of the first process. */
+  readonly error: ErrorIdentity
+  /** The `host:pid` of up to 20 processes that report it. */
+  readonly processes: readonly string[]
+}
+
+/** Lists up to 100 problems, services without a leader first. Takes one read if nobody has reported any. @internal */
+export async function readServiceProblems(zk: ZooKeeper, signal?: AbortSignal): Promise<ServiceProblem[]> {
+  const folders = (await childrenOf(zk, SERVICE_PROBLEMS_ROOT, signal)).slice(0, MAX_SERVICES)
+  const problems = (await Promise.all(folders.map(folder => readService(zk, folder, signal)))).flat()
+  const isLeaderless = ({ kind }: ServiceProblem): number => Number(kind === 'noLeader')
+  return problems.sort((a, b) => isLeaderless(b) - isLeaderless(a)).slice(0, MAX_PROBLEMS)
+}
+
+/** Returns one sentence without its full stop, such as `10.0.0.2:80 is unreachable from web-1:4711 (ETIMEDOUT)`. @internal */
+export function describeServiceProblem({ kind, address, error, processes }: ServiceProblem): string {
+  const named = processes.slice(0, MAX_NAMED_PROCESSES).join(', ')
+  const who = processes.length > MAX_NAMED_PROCESSES ? `${named} and others` : named
+  if (kind === 'unreachable') return `${address} is unreachable from ${who} (${error.code ?? error.name})`
+  const code = error.code === undefined ? '' : ` ${error.code}`
+  return `no replica leads, because lead() has rejected in ${who} (${error.name}${code})`
+}
+
+async function readService(
+  zk: ZooKeeper,
+  folderName: string,
+  signal: AbortSignal | undefined,
+): Promise<ServiceProblem[]> {
+  const service = serviceOfFolder(folderName)
+  const election = electionOf(service)
+  if (pathProblem(election) !== undefined) return []
+  const folder = childPath(SERVICE_PROBLEMS_ROOT, folderName)
+  const names = await childrenOf(zk, folder, signal)
+  const read = async (kind: RecordKind): Promise<ProblemRecord[]> => {
+    const wanted = names.filter(name => name.startsWith(`${kind}-`)).slice(0, MAX_RECORDS)
+    const znodes = await Promise.all(
+      wanted.map(name => ifReadable(zk.getData(childPath(folder, name), { signal }))),
+    )
+    return znodes
+      .flatMap(znode => decodeProblemRecord(znode?.data ?? null) ?? [])
+      .sort((a, b) => a.process.localeCompare(b.process))
+  }
+  const [rejections, calls] = await Promise.all([read('lead'), read('calls')])
+  // A waiting candidate is about to lead, so a failover is no problem.
+  const isLeaderless = rejections.length > 0 && (await readElection(zk, election, { signal })) === undefined
+  return [
+    ...(isLeaderless ? sumUp(service, 'noLeader', rejections) : []),
+    ...sumUp(service, 'unreachable', calls),
+  ]
+}
+
+/** Returns one problem for each address, or a single one for a missing leader. */
+function sumUp(
+  service: string,
+  kind: ServiceProblem['kind'],
+  records: readonly ProblemRecord[],
+): ServiceProblem[] {
+  const problems = new Map<string | undefined, ServiceProblem>()
+  for (const { process, failures } of records)
+    for (const { address, error } of failures) {
+      if ((address !== undefined) !== (kind === 'unreachable')) continue
+      const known = problems.get(address) ?? { service, kind, address, error, processes: [] }
+      problems.set(address, { ...known, processes: [...new Set([...known.processes, process])] })
+    }
+  return [...problems.values()].sort((a, b) => (a.address ?? '').localeCompare(b.address ?? ''))
+}
+
+async function childrenOf(zk: ZooKeeper, path: string, signal: AbortSignal | undefined): Promise<string[]> {
+  return [...((await ifReadable(zk.getChildren(path, { signal })))?.children ?? [])].sort()
+}
