@@ -1,6 +1,8 @@
 // @module-tag ci
 
 import { AsyncLocalStorage } from 'node:async_hooks'
+import { once } from 'node:events'
+import { eventually } from '@conclave/testing'
 import { batched } from 'conclave'
 import { testCluster } from 'conclave/testing'
 import { expect, test } from 'vitest'
@@ -22,9 +24,35 @@ test('async context - leaks from no handler, batch, step or listener', async () 
   }
   for (const [name, handler] of Object.entries(handlers)) {
     const worker = await cluster.queue(name).work(handler, { concurrency: 4 })
-    for (const event of ['started', 'succeeded'] as const) worker.on(event, () => void enter(event))
+    worker.on('succeeded', () => void enter('succeeded'))
     expect([name, await leaksIn(cluster.queue(name))]).toEqual([name, []])
   }
+})
+
+test("async context - an attempt's listeners, middleware and handler share it, and no other task sees it", async () => {
+  await using scene = await hubScene()
+  const queue = (await scene.connect()).queue('q')
+  const seen = new Map<string, unknown[]>()
+  const visit = (input, place) =>
+    void seen.set(input, [...(seen.get(input) ?? []), enter(`${input} ${place}`)])
+  const handler = async (input, { signal }) => {
+    visit(input, 'handler')
+    if (input === 'hangs') await once(signal, 'abort')
+    if (input !== 'succeeds') throw new Error('no')
+  }
+  const middleware = (input, _context, next) => (visit(input, 'middleware'), next())
+  const worker = await queue.work(handler, { concurrency: 3, middleware })
+  for (const event of ['started', 'succeeded', 'failed'] as const)
+    worker.on(event, ({ input }) => visit(input, event))
+  const inputs = ['hangs', 'succeeds', 'throws']
+  await queue.addMany(
+    inputs.map(input => ({ task: 't', input, attempts: 1, ...(input === 'hangs' && { timeoutMs: 200 }) })),
+  )
+  await queue.drained()
+  await eventually(() => seen.get('hangs')?.length === 4)
+  expect(inputs.map(input => seen.get(input))).toEqual(
+    inputs.map(input => [null, `${input} started`, `${input} middleware`, `${input} handler`]),
+  )
 })
 
 test('async context - leaks from no task of a module', async () => {

@@ -176,6 +176,7 @@ export class CallServer {
       ownerId: callId,
       task,
       timeoutMs: Infinity,
+      callTimeoutMs: message.timeoutMs,
       priority: 0,
       ...tokens,
     }

@@ -59,6 +59,7 @@ export interface CallRequest {
 interface OpenCall {
   readonly request: CallRequest
   readonly answer: Deferred<unknown>
+  readonly timeoutAtMs: number
   /** The number of nodes that have started the call. */
   usedAttempts: number
   /** Whether the last node keeps the answer until it has a receipt. */
@@ -101,11 +102,12 @@ export class Caller {
     this.#lifecycle.assertOpen()
     if (this.#calls.size >= MAX_CALLS) throw new OverloadedError('this process has')
     const { clock, random } = this.#options.platform
+    const timeoutAtMs = clock.nowMs() + request.timeoutMs
     return limited(clock, `the call of '${task}'`, request, async signal => {
       signal.throwIfAborted()
       if (this.#network === undefined) await orAborted(this.#start(), signal)
       const callId = adopts?.callId ?? uuid(random)
-      const call: OpenCall = { request, answer: deferred<unknown>(), usedAttempts: 0 }
+      const call: OpenCall = { request, answer: deferred<unknown>(), timeoutAtMs, usedAttempts: 0 }
       // Reject an earlier request for the same call. Its application has returned to this hub, and no longer
       // waits for that request.
       this.#calls.get(callId)?.answer.reject(new CallLostError(task, 1))
@@ -215,7 +217,14 @@ export class Caller {
     call.usedAttempts = own
     call.isResumable = earlierLinks !== undefined
     if (earlierLinks?.length === 0) onPlace?.({ callId, nodeId, attempt })
-    this.#send(nodeId, { type: 'call', pool, callId, task, attempt, earlierLinks, adopts, fetches }, [input])
+    const leftMs = Math.round(call.timeoutAtMs - this.#options.platform.clock.nowMs())
+    // JSON cannot carry `Infinity`.
+    const timeoutMs = Math.min(Math.max(leftMs, 0), Number.MAX_SAFE_INTEGER)
+    this.#send(
+      nodeId,
+      { type: 'call', pool, callId, task, attempt, earlierLinks, adopts, fetches, timeoutMs },
+      [input],
+    )
   }
 
   /** A call right after `queue.work` can overtake the news of its handler. */

@@ -33,6 +33,8 @@ export interface AttemptSpec {
   readonly assignedAt?: Moment | undefined
   readonly fencingToken: bigint
   readonly leaderToken: bigint
+  /** How long a call's caller waits. Only the caller enforces this timeout. @internal */
+  readonly callTimeoutMs?: number | undefined
 }
 
 /** Whether attempts of these specs wait in one order, and can share a chunk. */

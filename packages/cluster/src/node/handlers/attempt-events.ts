@@ -4,6 +4,7 @@ import { INTERRUPTED } from '../../run/interruptions.ts'
 import type { ThreadOutcome } from '../../run/run-events.ts'
 import type { AttemptObserver } from '../../run/thread/attempt-host.ts'
 import type { RunningAttempt } from '../../run/thread/attempt.ts'
+import { runIsolated } from '../../run/thread/current-attempt.ts'
 import type { AttemptEvent, QueueWorkerEvents } from '../../base/tasks/queue-worker.ts'
 import { postponementOf } from '../../base/tasks/retry-later.ts'
 import { reviveError } from '../../base/tasks/step-errors.ts'
@@ -11,7 +12,7 @@ import { TaskTimeoutError, type AbortReason } from '../../base/tasks/task-abort.
 import { describeThrown, type TaskError } from '../../base/tasks/task-error.ts'
 import type { HandlerContext } from '../../base/tasks/task.ts'
 
-/** Turns what happens to attempts into the events of their worker. */
+/** Turns what happens to attempts into the events of their worker. Listeners run in their attempt's async context. */
 export class AttemptEvents implements AttemptObserver {
   readonly #events: TypedEmitter<QueueWorkerEvents>
 
@@ -24,16 +25,24 @@ export class AttemptEvents implements AttemptObserver {
   }
 
   onAborted(attempt: RunningAttempt, reason: AbortReason): void {
+    runInContextOf(attempt, () => this.#emitAbort(attempt, reason))
+  }
+
+  onEnded(attempt: RunningAttempt, outcome: ThreadOutcome): void {
+    runInContextOf(attempt, () => this.#emitEnd(attempt, outcome))
+  }
+
+  #emitAbort(attempt: RunningAttempt, reason: AbortReason): void {
     if (reason === 'timeout') this.#fail(attempt, new TaskTimeoutError(attempt.spec.timeoutMs))
     else if (attempt.failsByAbort) this.#fail(attempt, reviveError(JSON.parse(INTERRUPTED.json) as TaskError))
     else this.#events.emit('interrupted', { ...eventOf(attempt), reason: 'aborted' })
   }
 
-  onEnded(attempt: RunningAttempt, { end, json, runMs }: ThreadOutcome): void {
+  #emitEnd(attempt: RunningAttempt, { end, json, runMs }: ThreadOutcome): void {
     const { isAborted, settledWith, spec } = attempt
     if (isAborted || (end === 'returned' && !attempt.isCalled)) return
     // A handler that blocks the thread ends before its abort arrives.
-    if (runMs > spec.timeoutMs) return this.onAborted(attempt, 'timeout')
+    if (runMs > spec.timeoutMs) return this.#emitAbort(attempt, 'timeout')
     if (end === 'succeeded') {
       // Fields behind a spread would give each event a hidden class of its own, in the old generation of the heap.
       const { input, context, toJSON } = eventOf(attempt)
@@ -54,6 +63,12 @@ export class AttemptEvents implements AttemptObserver {
     const isFinal = isUnrecoverable || attempt.isLast
     this.#events.emit('failed', { ...event, error, isFinal, runMs: attempt.runMs })
   }
+}
+
+/** An attempt that ends before its handler was called has no context yet. */
+function runInContextOf({ asyncContext }: RunningAttempt, emit: () => void): void {
+  if (asyncContext === undefined) runIsolated(undefined, emit)
+  else asyncContext.runInAsyncScope(emit)
 }
 
 function eventOf({ calledWith, context }: RunningAttempt): AttemptEvent & { readonly toJSON: () => unknown } {

@@ -24,6 +24,7 @@ const TERMS = new WeakMap<object, BatchTerms>()
 
 /**
  * Makes a handler for `queue.work` that gets the inputs of several tasks at once. The worker runs up to `concurrency` batches.
+ * Without that option it runs one, and starts another only for tasks that would miss their deadline.
  * `run` returns nothing, or a list with the result of each task, in which an `Error` fails that task. If `run` throws or returns an `Error`, all tasks of
  * the batch fail. Each task has its own attempts, and its last retry runs alone. Throws `UsageError`.
  *

@@ -14,6 +14,7 @@ import {
   currentStepTries,
   runOutsideTasks,
 } from '../../run/thread/current-attempt.ts'
+import { callPatienceMs, taskPatienceMs } from './batch-patience.ts'
 import { giveBack, runBatch, type BatchFunction, type Member } from './batch-run.ts'
 
 /** After a batch on a full worker, the next batch waits at most this long for the freed slots to fill. */
@@ -33,12 +34,15 @@ interface Waiter extends Member {
   readonly group: Group
   readonly dueAtMs: number
   expiry?: Timer
+  patience?: Timer
 }
 
 /** Waiting tasks that may share a batch. */
 interface Group {
   readonly key: unknown
   readonly waiters: Set<Waiter>
+  /** The waiters that would miss their deadline if they waited for a turn any longer. */
+  readonly urgent: Set<Waiter>
   dueAtMs: number
 }
 
@@ -55,6 +59,8 @@ export class Batcher {
   readonly #runningCalls = new Set<readonly Member[]>()
   #clock: Clock
   #concurrency = Infinity
+  #isStrict = true
+  #longestBatchMs: number | undefined
   #waiting = 0
   #refilledAtMs = -Infinity
   #timer: Timer | undefined
@@ -70,9 +76,10 @@ export class Batcher {
     return this.#terms.size
   }
 
-  /** Sets how many batches run at once. */
-  limit(concurrency: number): void {
+  /** Sets how many batches run at once. Unless the limit is strict, a batch with an urgent task exceeds it. */
+  limit(concurrency: number, isStrict: boolean = true): void {
     this.#concurrency = concurrency
+    this.#isStrict = isStrict
     this.#plan()
   }
 
@@ -90,7 +97,7 @@ export class Batcher {
   #enqueue({ input, context, attempt }: Omit<Member, 'result' | 'onAbort'>, key: unknown): Promise<unknown> {
     const { signal } = context
     if (signal.aborted) return Promise.reject(signal.reason as Error)
-    const group = this.#groups.get(key) ?? { key, waiters: new Set(), dueAtMs: Infinity }
+    const group = this.#groups.get(key) ?? { key, waiters: new Set(), urgent: new Set(), dueAtMs: Infinity }
     const leftMs = Math.max(attempt?.expiresInMs ?? Infinity, 0)
     const waitMs = Math.min(this.#terms.waitMs, (attempt?.spec.timeoutMs ?? Infinity) / 2, leftMs / 2)
     const onAbort = (): void => {
@@ -103,6 +110,7 @@ export class Batcher {
     const canExpire = leftMs > 0 || attempt?.handler === this.handler
     if (canExpire && leftMs < MAX_TIMER_MS)
       waiter.expiry = this.#clock.setTimer(leftMs, () => this.#refuse(waiter, 'late'))
+    if (!this.#isStrict) this.#limitPatience(waiter, leftMs)
     const listener = (): void => waiter.onAbort()
     signal.addEventListener('abort', listener)
     attempt?.pauseClock()
@@ -112,6 +120,19 @@ export class Batcher {
     this.#waiting++
     this.#plan()
     return waiter.result.promise.finally(() => signal.removeEventListener('abort', listener))
+  }
+
+  #limitPatience(waiter: Waiter, leftMs: number): void {
+    const { group, attempt } = waiter
+    const patienceMs =
+      group.key === CALLS
+        ? callPatienceMs(attempt?.spec.callTimeoutMs, this.#longestBatchMs)
+        : taskPatienceMs(leftMs)
+    if (patienceMs >= MAX_TIMER_MS) return
+    waiter.patience = this.#clock.setTimer(patienceMs, () => {
+      group.urgent.add(waiter)
+      this.#plan()
+    })
   }
 
   /** No further tasks will come, so no batch waits to fill. */
@@ -136,7 +157,9 @@ export class Batcher {
     this.#isPlanned = false
     this.#timer?.cancel()
     const hasTurn = this.#running.size < this.#concurrency
-    const groups = [...this.#groups.values()].filter(group => this.#turnsOf(group).size < this.#concurrency)
+    const groups = [...this.#groups.values()].filter(
+      group => this.#hasTurn(group) || (!this.#isStrict && group.urgent.size > 0),
+    )
     if (groups.length === 0) return
     const full = groups.find(({ waiters }) => waiters.size >= this.size)
     // Tasks of several groups may take all slots, and then none of these groups can fill.
@@ -155,7 +178,9 @@ export class Batcher {
 
   #start(group: Group): void {
     const members: Waiter[] = []
-    for (const waiter of group.waiters) {
+    // Without a turn, the urgent tasks come first, and the others only fill their batch.
+    const waiters = this.#hasTurn(group) ? group.waiters : new Set([...group.urgent, ...group.waiters])
+    for (const waiter of waiters) {
       const { attempt, expiry } = waiter
       const verdict = attempt?.services.permit.check(attempt, expiry && attempt.expiresInMs) ?? 'start'
       if (verdict === 'wait') return void attempt!.services.permit.renewal().then(() => this.#plan())
@@ -172,7 +197,15 @@ export class Batcher {
     // The rest of the group goes behind the other groups.
     if (this.#groups.delete(group.key)) this.#groups.set(group.key, group)
     this.#turnsOf(group).add(members)
-    runBatch(this.#terms.run, members, () => this.#endTurn(members))
+    const startMs = this.#clock.nowMs()
+    runBatch(this.#terms.run, members, () => {
+      this.#longestBatchMs = Math.max(this.#longestBatchMs ?? 0, this.#clock.nowMs() - startMs)
+      this.#endTurn(members)
+    })
+  }
+
+  #hasTurn(group: Group): boolean {
+    return this.#turnsOf(group).size < this.#concurrency
   }
 
   #turnsOf({ key }: Group): Set<readonly Member[]> {
@@ -200,10 +233,12 @@ export class Batcher {
   }
 
   #remove(waiter: Waiter): void {
-    const { group, expiry, attempt } = waiter
+    const { group, expiry, patience, attempt } = waiter
     if (!group.waiters.delete(waiter)) return
     if (group.waiters.size === 0) this.#groups.delete(group.key)
+    group.urgent.delete(waiter)
     expiry?.cancel()
+    patience?.cancel()
     attempt?.resumeClock()
     this.#waiting--
     this.#plan()

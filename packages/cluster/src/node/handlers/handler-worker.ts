@@ -14,7 +14,7 @@ import { ThreadMemory } from '../../run/thread-memory.ts'
 import type { ThreadCommand } from '../../run/thread-messages.ts'
 import { AttemptHost } from '../../run/thread/attempt-host.ts'
 import type { RunningAttempt } from '../../run/thread/attempt.ts'
-import { runIsolated } from '../../run/thread/current-attempt.ts'
+import { runAsListener, runIsolated } from '../../run/thread/current-attempt.ts'
 import type { ThreadResources } from '../../run/thread/resources.ts'
 import type { CloseWorkerOptions, QueueWorker, QueueWorkerEvents } from '../../base/tasks/queue-worker.ts'
 import { AttemptEvents } from './attempt-events.ts'
@@ -73,7 +73,7 @@ export class HandlerWorker implements QueueWorker {
     this.#options = options
     this.#concurrency = options.concurrency
     this.#batcher = options.handlers.useBatcher(options.connection.platform.clock)
-    this.#batcher?.limit(options.concurrency)
+    this.#batcher?.limit(options.concurrency, options.hasExplicitConcurrency)
   }
 
   /** Each task of a batch has a slot. */
@@ -162,7 +162,7 @@ export class HandlerWorker implements QueueWorker {
     }
     return event => {
       try {
-        const returned = runIsolated(undefined, () => listener(event))
+        const returned = runAsListener(() => listener(event))
         if (returned !== undefined) Promise.resolve(returned).catch(report)
       } catch (error) {
         report(error)
@@ -172,7 +172,7 @@ export class HandlerWorker implements QueueWorker {
 
   /** Returns whether somebody listens. */
   emit<Name extends 'warning' | 'error'>(name: Name, event: QueueWorkerEvents[Name]): boolean {
-    this.#events.emit(name, event)
+    runIsolated(undefined, () => this.#events.emit(name, event))
     return this.#events.hasListeners(name)
   }
 

@@ -19,6 +19,7 @@ const MIN_BLOCKED_MS = 1_000
 
 export interface ResolvedWork {
   readonly concurrency: number
+  readonly hasExplicitConcurrency: boolean
   readonly middleware: readonly TaskMiddleware[]
   readonly labels: readonly string[]
   readonly codeVersion: string | undefined
@@ -61,7 +62,8 @@ export function resolveWork(options: WorkOptions): ResolvedWork {
   const place = (['host', 'advertisedHost', 'port'] as const).find(name => settings[name] !== undefined)
   if (settings.lead === false && place !== undefined)
     throw new UsageError(`a worker with lead: false opens no port; leave out ${place}`)
-  return { concurrency, middleware, labels, codeVersion, maxBlockedMs, settings }
+  const hasExplicitConcurrency = options.concurrency !== undefined
+  return { concurrency, hasExplicitConcurrency, middleware, labels, codeVersion, maxBlockedMs, settings }
 }
 
 /** Throws `UsageError`. */

@@ -1,4 +1,4 @@
-import { AsyncLocalStorage } from 'node:async_hooks'
+import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
 import { onNextTurn, realClock, YoungMap, type Clock } from '@conclave/core'
 import { isLogWanted } from '../../base/tasks/attempt-log.ts'
 import { stampOf } from '../../base/tasks/job-stamp.ts'
@@ -264,7 +264,13 @@ export class AttemptHost {
       return Promise.resolve(value).then(awaited => this.#encode(attempt, awaited, input))
     }
     const around = attempt.diagnostics?.around
-    return runIsolated(attempt, around === undefined ? call : () => around(call))
+    return runIsolated(attempt, () => {
+      try {
+        return around === undefined ? call() : around(call)
+      } finally {
+        if (this.#options.observer !== undefined) attempt.asyncContext = new AsyncResource('ConclaveTask')
+      }
+    })
   }
 
   #encode(attempt: RunningAttempt, value: unknown, input: string): string | Promise<string> {

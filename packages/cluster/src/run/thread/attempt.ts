@@ -1,3 +1,4 @@
+import type { AsyncResource } from 'node:async_hooks'
 import { format } from 'node:util'
 import { realClock, UsageError, type Clock } from '@conclave/core'
 import type { JournalEntry } from '../../base/tasks/journal-entry.ts'
@@ -69,6 +70,8 @@ export class RunningAttempt {
   /** `unstarted`: the attempt waits for its first batch, and only middleware has seen the task. */
   batchStage: 'unstarted' | 'started' | undefined = undefined
   calledWith: unknown = undefined
+  /** The async context that the handler had when it first returned or awaited. Only set for an `AttemptObserver`. */
+  asyncContext: AsyncResource | undefined = undefined
   /** What the task has returned or thrown. */
   settledWith: unknown = undefined
   /** Set at its end, if the attempt has asked other tasks of its queue to wait. */

@@ -33,6 +33,11 @@ export function runIsolated<T>(scope: Scope, run: () => T): T {
   return attemptScope.run(scope, () => new AsyncResource('ConclaveTask').runInAsyncScope(run))
 }
 
+/** Runs a listener in the present async context, but not as a part of that context's attempt. */
+export function runAsListener<T>(run: () => T): T {
+  return attemptScope.run(undefined, run)
+}
+
 /** Leaves the async context of a calling task, so that a worker or a batcher that it creates cannot pass that context on. */
 export function runOutsideTasks<T>(run: () => T): T {
   const [attempt] = currentAttempts()
