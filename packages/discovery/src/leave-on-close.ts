@@ -1,6 +1,7 @@
 import { checkDuration, shutdownOf, type ZooKeeper } from '@conclave/client'
-import { sleep, UsageError, type Timer } from '@conclave/core'
+import { sleep, UsageError, type Endpoint, type Timer } from '@conclave/core'
 import { awaitBriefly, type WaitOptions } from '@conclave/recipes'
+import { keepForRunningTasks, type ListedInstance } from './draining-instances.ts'
 
 /** A server of `node:http`, `node:https`, `node:http2` or `node:net`. */
 export interface ClosableServer {
@@ -10,6 +11,11 @@ export interface ClosableServer {
   closeIdleConnections?(): void
   /** Ends all connections. */
   closeAllConnections?(): void
+}
+
+/** A server that can close its own port early, because the running tasks of its process get another port. */
+export interface TaskServer extends ClosableServer {
+  openTaskPort?(runningTasks: Promise<void>): Promise<Endpoint | undefined>
 }
 
 /** `signal` and `timeoutMs` limit the wait for the listing. */
@@ -32,11 +38,15 @@ export const NOTICE_MS = 1_000
 /** A closed HTTP server keeps a connection open for seconds after its last response. */
 const SWEEP_MS = 50
 
+/** Requests get at least this long after the last task, even if the tasks have used up the drain timeout. */
+const MIN_DRAIN_MS = 1_000
+
 /** Lets an instance leave in good order when its client closes. The returned function cancels this, unless it has begun. */
 export function leaveOnClose(
   zk: ZooKeeper,
   unregister: () => Promise<void>,
   { server, noticeMs }: RegisterOptions,
+  listed: () => ListedInstance | undefined,
 ): () => void {
   checkDuration('noticeMs', noticeMs)
   if (server !== undefined && typeof server?.close !== 'function') {
@@ -46,7 +56,8 @@ export function leaveOnClose(
   }
   const shutdown = shutdownOf(zk)
   return shutdown.add('leave', async () => {
-    if (server !== undefined) shutdown.add('finish', () => finishRequests(zk, server))
+    const hasTaskPort = await serveRunningTasks(zk, server, listed())
+    if (server !== undefined) shutdown.add('finish', () => finishRequests(zk, server, hasTaskPort))
     // After a refusal, the end of the session removes the instance.
     await awaitBriefly(zk, unregister()).catch(() => {})
     const pauseMs = noticeMs ?? (server !== undefined || shutdown.endsProcess ? NOTICE_MS : 0)
@@ -54,17 +65,45 @@ export function leaveOnClose(
   })
 }
 
-async function finishRequests(zk: ZooKeeper, server: ClosableServer): Promise<void> {
+/** Returns whether the tasks have a port of their own. A TLS certificate would not match that port's address. */
+async function serveRunningTasks(
+  zk: ZooKeeper,
+  server: TaskServer | undefined,
+  listed: ListedInstance | undefined,
+): Promise<boolean> {
+  const { runningTasks } = shutdownOf(zk)
+  if (runningTasks === undefined || listed === undefined) return false
+  const { instance } = listed
+  const own = instance.sslPort === null ? await server?.openTaskPort?.(runningTasks) : undefined
+  keepForRunningTasks(zk, {
+    ...listed,
+    instance: { ...instance, ...(own && { address: own.host, port: own.port }) },
+  })
+  return own !== undefined
+}
+
+async function finishRequests(zk: ZooKeeper, server: ClosableServer, hasTaskPort: boolean): Promise<void> {
+  const shutdown = shutdownOf(zk)
+  const { clock, drainTimeoutMs } = shutdown.settings
+  let limitMs = drainTimeoutMs
+  if (shutdown.runningTasks !== undefined && !hasTaskPort) {
+    const startMs = clock.nowMs()
+    await shutdown.runningTasks
+    const leftMs = Math.round(drainTimeoutMs - (clock.nowMs() - startMs))
+    limitMs = Math.max(leftMs, Math.min(drainTimeoutMs, MIN_DRAIN_MS))
+  }
   let timer: Timer | undefined
   const sweep = (): void => {
     server.closeIdleConnections?.()
     timer = zk.platform.clock.setTimer(SWEEP_MS, sweep)
   }
   sweep()
-  await shutdownOf(zk).within(
+  await shutdown.within(
     'the end of all requests',
     () => new Promise<void>(resolve => server.close(resolve)),
+    limitMs,
   )
   timer?.cancel()
+  await shutdown.runningTasks
   server.closeAllConnections?.()
 }

@@ -129,7 +129,9 @@ export class Registration<Payload = unknown> {
     const zk = this.#zk
     this.#lifecycle.start()
     this.#refuseWhileClosing()
-    if (this.#hasProviders) this.#cancelLeaveOnClose = leaveOnClose(zk, () => this.unregister(), options)
+    const listed = () => this.#node && { servicePath: parentPath(this.#path), instance: this.instance }
+    if (this.#hasProviders)
+      this.#cancelLeaveOnClose = leaveOnClose(zk, () => this.unregister(), options, listed)
     try {
       await limited(
         zk.platform.clock,

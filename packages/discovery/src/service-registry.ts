@@ -3,6 +3,7 @@ import { checkOptions, orAborted, UsageError, type OptionNames } from '@conclave
 import { baseName, childPath } from '@conclave/protocol'
 import { limited, limitsOf, NodeCache, type WaitOptions } from '@conclave/recipes'
 import { ServiceCache, type ServiceCacheOptions } from './cache/service-cache.ts'
+import { drainingInstances } from './draining-instances.ts'
 import { SharedList } from './cache/shared-list.ts'
 import { WatchedInstances } from './cache/watched-instances.ts'
 import { znodeNameOf } from './durable/durable-record.ts'
@@ -101,6 +102,7 @@ export class ServiceRegistry {
       {
         ...options,
         platform,
+        draining: () => drainingInstances(this.#zk, this.#servicePath(serviceName)),
         // These two options together ask for no watch that each departure triggers.
         service:
           options.keepLostMs === 0 && options.onlyLeaderWatches === true

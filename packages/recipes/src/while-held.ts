@@ -29,6 +29,7 @@ export function keepUntilReturned<T>(
   const { work, onClose, stopping, drainTimeoutMs, awaitsOverdue = drainTimeoutMs === undefined } = holder
   const shutdown = shutdownOf(zk)
   const { clock } = shutdown.settings
+  shutdown.leaseSignals.add(lease.signal)
   return new Promise((resolve, reject) => {
     if (shutdown.hasBegun('end')) {
       onClose()

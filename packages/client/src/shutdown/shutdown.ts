@@ -40,6 +40,10 @@ export class Shutdown {
   readonly settings: Settings
   /** Whether a program without a logger also learns of the work that a shutdown cuts off. */
   warnsAloud = false
+  /** Set while a closing connection waits for its running tasks, which may call the servers of their own process. */
+  runningTasks: Promise<void> | undefined
+  /** The signals of the functions that hold a lease. Whatever waits with such a signal ends at the hand-over. */
+  readonly leaseSignals: WeakSet<AbortSignal> = new WeakSet()
   readonly #actions = new Map<Action, Step>()
   readonly #runs = new Map<Step, Promise<unknown>>()
   readonly #abandoned = deferred()
@@ -99,11 +103,15 @@ export class Shutdown {
     this.#abandoned.resolve()
   }
 
-  /** Waits for the user's code for at most `drainTimeoutMs`. Logs a failure, because the shutdown must go on. */
-  async within(what: string, work: () => unknown): Promise<void> {
-    const { clock, drainTimeoutMs } = this.settings
+  /** Waits for the user's code for at most `limitMs`. Logs a failure, because the shutdown must go on. */
+  async within(
+    what: string,
+    work: () => unknown,
+    limitMs: number = this.settings.drainTimeoutMs,
+  ): Promise<void> {
+    const { clock } = this.settings
     const late = deferred()
-    const timer = clock.setTimer(drainTimeoutMs, () => late.reject(new TimeoutError(what, drainTimeoutMs)))
+    const timer = clock.setTimer(limitMs, () => late.reject(new TimeoutError(what, limitMs)))
     try {
       await Promise.race([work(), late.promise, this.#abandoned.promise])
     } catch (error) {

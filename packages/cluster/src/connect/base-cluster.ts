@@ -82,7 +82,12 @@ export abstract class BaseCluster<Tasks> {
 
   /** Makes `close` shut down everything that uses the cluster's session. */
   static ownSession<Tasks>(cluster: BaseCluster<Tasks>, options: ShutdownOptions): void {
-    cluster.#shutdown = new ConnectionShutdown(cluster, options)
+    const connection = {
+      zk: cluster.zk,
+      close: (isForced?: boolean) => cluster.close(isForced),
+      endStreams: (spared?: WeakSet<AbortSignal>) => cluster.#queues.endStreams(spared),
+    }
+    cluster.#shutdown = new ConnectionShutdown(connection, options)
   }
 
   constructor(queues: QueueConnection, workers: ConnectionWorkers) {

@@ -1,12 +1,12 @@
 // A connection that owns its session shuts down in one order:
 //
 // 1. Workers take no more tasks, instances leave the registry, and the leaders of services resign.
-// 2. Running tasks and HTTP requests finish.
-// 3. After a signal, the program's own function runs. Then the functions that hold a lease return.
+// 2. Running tasks and HTTP requests finish. The tasks can still call the servers of their own process.
+// 3. After a signal, the program's own function runs. Then endless streams end, and the functions that hold a lease return.
 // 4. The queues close, and then the session. So all earlier steps can still add tasks.
 
 import { checkDuration, exitOnSignal, shutdownOf, type ZooKeeper } from '@conclave/client'
-import { messageOf, sleep, UsageError } from '@conclave/core'
+import { deferred, messageOf, sleep, UsageError } from '@conclave/core'
 import { CLOSE_TIMEOUT_MS } from './options.ts'
 
 /** How a connection shuts down. */
@@ -30,6 +30,9 @@ export const SHUTDOWN_OPTIONS = ['closeOnSignal', 'drainTimeoutMs', 'shutdownTim
 /** The default deadline of 25 s fits the grace periods of Kubernetes (30 s) and of an agent (35 s). */
 const DEADLINE_MARGIN_MS = 15_000
 
+/** Endless streams end this long after the servers have stopped listening, because an open request may be reading one. */
+const STREAM_GRACE_MS = 1_000
+
 /** Throws `UsageError`. */
 export function checkShutdownOptions({
   closeOnSignal = false,
@@ -44,6 +47,7 @@ export function checkShutdownOptions({
 
 interface Connection {
   readonly zk: ZooKeeper
+  endStreams(spared?: WeakSet<AbortSignal>): void
   close(isForced?: boolean): Promise<void>
 }
 
@@ -52,6 +56,7 @@ export class ConnectionShutdown {
   readonly #connection: Connection
   readonly #options: ShutdownOptions
   readonly #steps: ReturnType<typeof shutdownOf>
+  readonly #tasksFinished = deferred()
   #finished: Promise<void> | undefined
 
   constructor(connection: Connection, options: ShutdownOptions) {
@@ -67,6 +72,7 @@ export class ConnectionShutdown {
   /** Starts steps 1 and 2. Returns `false` if no recipe needs them. */
   start(): boolean {
     if (this.#steps.isNeedless) return false
+    if (this.#finished === undefined) this.#steps.runningTasks = this.#tasksFinished.promise
     void this.#steps.runThrough('finish')
     return true
   }
@@ -78,8 +84,16 @@ export class ConnectionShutdown {
 
   async #finish(): Promise<void> {
     const steps = this.#steps
+    steps.runningTasks = undefined
+    this.#tasksFinished.resolve()
+    await steps.runThrough('leave')
+    const timer = steps.settings.clock.setTimer(STREAM_GRACE_MS, () =>
+      this.#connection.endStreams(steps.leaseSignals),
+    )
     await steps.runThrough('finish')
     if (steps.endsProcess) await steps.within("the program's own shutdown", () => this.#runOwnFunction())
+    timer.cancel()
+    steps.add('handOver', () => this.#connection.endStreams())
     await steps.runThrough('end')
   }
 

@@ -294,3 +294,23 @@ test('close - later calls reject with an error of both classes', async () => {
   for (const error of await Promise.all(calls.map(call => call.catch(each => each))))
     expect([error instanceof ClosedError, error instanceof ClientClosedError]).toEqual([true, true])
 })
+
+test('close - a running task reaches the only replica, although its port is closed and others miss it', async () => {
+  const scene = await serviceScene()
+  const [{ cluster, shop, http }, other] = [await scene.instance('only'), await scene.connect()]
+  const [started, gate] = [deferred(), deferred()]
+  const answers: string[] = []
+  await cluster.queue('q').work(async () => {
+    started.resolve()
+    await gate.promise
+    for (const path of ['/first', '/second']) answers.push(await textOf(shop.fetch(path)))
+  })
+  await cluster.queue('q').add('ask')
+  await started.promise
+  const closing = cluster.close()
+  await once(http, 'close')
+  await expect(other.service('shop').fetch('/')).rejects.toThrow('no instance of shop is up')
+  gate.resolve()
+  await closing
+  expect(answers).toEqual(['only', 'only'])
+})

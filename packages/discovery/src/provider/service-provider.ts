@@ -43,6 +43,8 @@ type OptionsWithPlatform = ServiceProviderOptions & {
   readonly platform: Pick<Platform, 'clock' | 'random'>
   /** The znode of the service, which names the instances that have left on purpose. @internal */
   readonly service?: NodeCache | undefined
+  /** The instances that a closing connection keeps for its running tasks. @internal */
+  readonly draining?: (() => readonly ServiceInstance[]) | undefined
 }
 type Parts = [serviceName: string, cache: Cache, options: OptionsWithPlatform]
 
@@ -57,7 +59,8 @@ export let requestContextOf: (provider: ServiceProvider) => RequestContext
  * Guarantees: it chooses only instances that are up, and avoids those that have failed. After a pause, one
  * request tries such an instance again. If all have failed, it chooses among all. If almost all instances
  * disappear at once, it uses them for a limited time, because then ZooKeeper or a common dependency may have
- * failed. An instance that has unregistered is never among them.
+ * failed. An instance that has unregistered is never among them. If no instance is up while a cluster connection
+ * closes, its running tasks can still use that connection's own instances.
  *
  * Suspended, and session lost: it uses the last known instances.
  *
@@ -73,6 +76,7 @@ export class ServiceProvider {
   readonly #failures = new FailureMemory()
   readonly #guard: LossGuard
   readonly #service: NodeCache | undefined
+  readonly #draining: OptionsWithPlatform['draining']
   #isStarted: boolean
 
   /** Use `ServiceRegistry.provider` instead. The provider starts and closes the cache. */
@@ -93,6 +97,7 @@ export class ServiceProvider {
     this.#fetch = options.fetch ?? fetch
     this.#guard = new LossGuard(options.keepLostMs ?? 60_000)
     this.#service = options.service
+    this.#draining = options.draining
     const onService = ({ data }: CachedZnode): void => this.#guard.departed(decodeDepartures(data) ?? [])
     this.#service?.on('added', onService)
     this.#service?.on('changed', onService)
@@ -138,9 +143,10 @@ export class ServiceProvider {
   }
 
   get #offered(): readonly ServiceInstance[] {
-    return this.#known.filter(
-      ({ status, tags }) => status === 'up' && this.#tags.every(tag => tags.includes(tag)),
-    )
+    const isOffered = ({ status, tags }: ServiceInstance): boolean =>
+      status === 'up' && this.#tags.every(tag => tags.includes(tag))
+    const offered = this.#known.filter(isOffered)
+    return offered.length > 0 ? offered : (this.#draining?.().filter(isOffered) ?? offered)
   }
 
   /** Chooses an instance, or `undefined` if there is none. */

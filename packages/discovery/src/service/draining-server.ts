@@ -1,16 +1,18 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Server, Socket } from 'node:net'
 import { shutdownOf, type ZooKeeper } from '@conclave/client'
-import { UsageError } from '@conclave/core'
-import type { ClosableServer } from '../leave-on-close.ts'
+import { UsageError, type Endpoint } from '@conclave/core'
+import type { ClosableServer, TaskServer } from '../leave-on-close.ts'
+import { openTaskPort } from './task-port.ts'
 
 const adapters = new WeakMap<Server, DrainingServer>()
 
 /** Also ends the connections that `server.close` would wait for without end. */
-export class DrainingServer implements ClosableServer {
+export class DrainingServer implements TaskServer {
   readonly #server: Server & ClosableServer
   readonly #sockets = new Set<Socket>()
   readonly #responses = new Set<ServerResponse>()
+  readonly #taskSockets = new WeakSet<Socket>()
   #mustClose = false
 
   /** Several services may share a server. Throws `UsageError`. */
@@ -38,6 +40,13 @@ export class DrainingServer implements ClosableServer {
     shutdown.add('leave', () => this.#releaseClients())
   }
 
+  openTaskPort(runningTasks: Promise<void>): Promise<Endpoint | undefined> {
+    return openTaskPort(socket => {
+      this.#taskSockets.add(socket)
+      this.#server.emit('connection', socket)
+    }, runningTasks)
+  }
+
   close(callback: () => void): void {
     this.#server.once('close', callback)
     this.#mustClose = true
@@ -51,7 +60,8 @@ export class DrainingServer implements ClosableServer {
     if ([...this.#responses].some(each => each.writableEnded && !each.writableFinished)) return
     // Browsers open connections in advance, and Node.js never takes those for idle.
     if (!this.#server.listening)
-      for (const socket of this.#sockets) if (socket.bytesRead === 0) socket.destroy()
+      for (const socket of this.#sockets)
+        if (socket.bytesRead === 0 && !this.#taskSockets.has(socket)) socket.destroy()
     this.#closePort()
     this.#server.closeIdleConnections?.()
   }

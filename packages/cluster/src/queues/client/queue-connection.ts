@@ -85,6 +85,8 @@ export class QueueConnection {
   readonly waitMs: number
   readonly clock: Clock
   readonly openAdds: OpenAdds = new OpenAdds()
+  /** The endless streams that somebody reads, each with the signal that its reader has passed. */
+  readonly streams: Map<AbortController, AbortSignal | undefined> = new Map()
   spareLeader: LeaderOnDemand | undefined
   readonly #lifecycle = new Lifecycle('the connection to the cluster')
   readonly #closing = new AbortController()
@@ -242,6 +244,12 @@ export class QueueConnection {
     if (this.#pushed === undefined) this.#send({ type: 'follow', queues: null })
     this.#pushed ??= new ChangeFeed(-this.#lastRequest)
     return orAborted(this.#pushed.poll(from, this.source.platform.clock), signal)
+  }
+
+  /** Ends the loops over `events` and `failures`. Everything else keeps working, and so do later streams. */
+  endStreams(spared?: WeakSet<AbortSignal>): void {
+    for (const [stream, signal] of this.streams)
+      if (signal === undefined || spared?.has(signal) !== true) stream.abort()
   }
 
   /** Lets the adds that are on their way arrive, and ends all waits. With a `failure`, they all end with it at once. */

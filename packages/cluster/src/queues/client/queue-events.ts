@@ -58,6 +58,7 @@ function follow(
   first.catch(() => {})
 
   async function* read(): AsyncGenerator<Event, void, undefined> {
+    connection.streams.set(ended, outer)
     try {
       for (let answer = await first; ;) {
         if (answer.hasMissed) yield { type: 'missed' }
@@ -69,6 +70,8 @@ function follow(
       }
     } catch (error) {
       if (!signal.aborted && !(error instanceof ClosedError)) throw error
+    } finally {
+      connection.streams.delete(ended)
     }
   }
 
