@@ -17,7 +17,7 @@ const SESSION_TIMEOUT_MS = 4_000
  * throws `NO_SERVER` or `NO_CLUSTER`. Only the commands of queues start the embedded server of a folder with data.
  */
 export async function withCluster(
-  values: ClusterValues & { readonly needsNoCluster?: (zk: Cluster['zk']) => Promise<boolean> },
+  values: ClusterValues & { readonly needsNoCluster?: ((zk: Cluster['zk']) => Promise<boolean>) | undefined },
   command: Command,
   work: (cluster: Cluster, signal: AbortSignal) => Promise<void>,
 ): Promise<void> {

@@ -67,7 +67,9 @@ export function statusCommand(): Command {
 }
 
 async function status(options: StatusOptions, command: Command): Promise<void> {
-  await withCluster({ ...options, needsNoCluster: hasOnlyServices }, command, async (cluster, signal) => {
+  const namesCluster = command.getOptionValueSource('cluster') !== 'default'
+  const needsNoCluster = namesCluster ? undefined : hasOnlyServices
+  await withCluster({ ...options, needsNoCluster }, command, async (cluster, signal) => {
     // A frozen leader makes both wait.
     const [live, queues, elections, serviceProblems] = await Promise.all([
       LiveNodes.observe(cluster, signal),
