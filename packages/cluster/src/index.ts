@@ -4,6 +4,7 @@ export type { AgentOptions, AgentSettings, CommandAgentOptions } from './agent/a
 export type { ClusterRestartOptions } from './operations/fleet/restart-fleet.ts'
 export type { AgentRestartOptions } from './operations/fleet/restart-request.ts'
 export type { CopyInfo } from './base/members/agent-record.ts'
+export { provideStablePort } from './agent/agent-options.ts'
 export { USAGE_EXIT_CODE } from './agent/agent-messages.ts'
 export type { HealerDecision, HealerOptions } from './agent/supervisor/healer-machine.ts'
 export type { NodeCommand, NodeExit, NodeProgram } from './agent/process/node-process.ts'

@@ -113,6 +113,17 @@ export function checkAgentOptions(options: Partial<AgentOptions & CommandAgentOp
     throw new UsageError('a memory limit needs Linux or macOS')
   if (listen === undefined) return
   checkStablePort(listen)
-  if (options.openStablePort === undefined)
-    throw new UsageError("listen needs the startAgent of the package 'conclave'")
+  if (stablePortOpenerOf(options) === undefined)
+    throw new UsageError("listen needs the Agent of the package 'conclave'")
+}
+
+let defaultOpener: OpenStablePort | undefined
+
+/** The package `conclave` exports this package's `Agent` unchanged, so it registers its proxy here. @internal */
+export function provideStablePort(open: OpenStablePort): void {
+  defaultOpener = open
+}
+
+export function stablePortOpenerOf(options: Partial<AgentSettings>): OpenStablePort | undefined {
+  return options.openStablePort ?? defaultOpener
 }

@@ -43,7 +43,12 @@ import { ensureCluster } from '../base/znodes/access.ts'
 import { decodePlan, NO_PLAN } from '../base/znodes/fleet-records.ts'
 import { ClusterLayout } from '../base/znodes/layout.ts'
 import type { AgentEvents, AgentNode } from './agent-events.ts'
-import { checkAgentOptions, type AgentOptions, type CommandAgentOptions } from './agent-options.ts'
+import {
+  checkAgentOptions,
+  stablePortOpenerOf,
+  type AgentOptions,
+  type CommandAgentOptions,
+} from './agent-options.ts'
 import { isCommand } from './process/node-process.ts'
 import { findListener, ReplicaPorts } from './process/replica-ports.ts'
 import type { ReplicaSessions } from './process/replica-sessions.ts'
@@ -130,7 +135,8 @@ export class Agent {
   /** Starts the replicas, and resolves when the agent is registered. */
   async start(signal?: AbortSignal): Promise<void> {
     this.#lifecycle.start()
-    const { listen, openStablePort, name } = this.#options
+    const { listen, name } = this.#options
+    const openStablePort = stablePortOpenerOf(this.#options)
     if (listen !== undefined)
       this.#stablePort = await this.#unlessClosed(
         openStablePort!(listen, this.#logger, event => this.#replicas.onPortEvent(event)),

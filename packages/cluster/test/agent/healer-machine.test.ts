@@ -118,6 +118,20 @@ describe('healer machine', () => {
     expect(host.running.size).toBe(5)
   })
 
+  test('limit - the default lets all replicas start and restart once', () => {
+    const host = new Host()
+    host.desired(64)
+    expect(host.running.size).toBe(64)
+    for (let place = 0; place < 64; place++) host.exit(place)
+    expect(host.running.size).toBe(64)
+    host.exit(0)
+    host.advance(59_999)
+    expect(host.running.size).toBe(63)
+    host.desired(1)
+    host.advance(1)
+    expect(host.running.has(0)).toBe(true)
+  })
+
   test('usage - a node that can never work is not restarted until the desired number is set again', () => {
     const host = new Host()
     host.desired(2)

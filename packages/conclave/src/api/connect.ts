@@ -18,6 +18,7 @@ import { checkedConnect, connectionOfEnvironment } from './settings.ts'
 import { openStablePort } from './stable-port/open-stable-port.ts'
 import { prepareWindows } from './windows/windows-groups.ts'
 
+cluster.provideStablePort(openStablePort)
 prepareWindows()
 
 const SCHEME = 'embedded:'
@@ -183,7 +184,6 @@ export async function startAgent(
     logger: withLogger(options).logger,
     connect,
     env,
-    openStablePort,
   })
 }
 

@@ -9,7 +9,7 @@ export interface HealerOptions {
   readonly stableMs?: number
   /** The delays after the first, immediate restart. Default: between 0 and 0.5 s, doubling up to 30 s. */
   readonly backoff?: BackoffOptions
-  /** How many processes may start in any 60 s, at all places together. Default 60. */
+  /** How many processes may start in any 60 s, at all places together. Default: 60, or twice the largest number of replicas if that is more. */
   readonly maxLaunchesPerMinute?: number
   /**
    * A node whose event loop does not run for this long is frozen. The agent kills and replaces it. Default 20,000 ms, so
@@ -73,7 +73,8 @@ export class HealerMachine implements Machine<HealerEvent, HealerEffect> {
   readonly #random: Random
   readonly #stableMs: number
   readonly #backoffOptions: BackoffOptions
-  readonly #maxLaunchesPerMinute: number
+  readonly #isLimitExplicit: boolean
+  #maxLaunchesPerMinute: number
   #desired = 0
   #vacant: readonly number[] = []
   /** Every wanted place, and the others whose process is still stopping. */
@@ -87,6 +88,7 @@ export class HealerMachine implements Machine<HealerEvent, HealerEffect> {
     this.#random = random
     this.#stableMs = options.stableMs ?? 10_000
     this.#backoffOptions = options.backoff ?? { baseMs: 500, maxMs: 30_000 }
+    this.#isLimitExplicit = options.maxLaunchesPerMinute !== undefined
     this.#maxLaunchesPerMinute = options.maxLaunchesPerMinute ?? 60
     assert(this.#maxLaunchesPerMinute >= 1, 'maxLaunchesPerMinute is at least 1')
   }
@@ -134,6 +136,8 @@ export class HealerMachine implements Machine<HealerEvent, HealerEffect> {
   #setDesired(count: number, nowMs: number, effects: HealerEffect[]): void {
     assert(Number.isSafeInteger(count) && count >= 0, 'the desired number of nodes is a whole number')
     this.#desired = count
+    // The default limit lets every replica start, and restart once.
+    if (!this.#isLimitExplicit) this.#maxLaunchesPerMinute = Math.max(this.#maxLaunchesPerMinute, 2 * count)
     for (const [index, place] of this.#places) {
       if (this.#isWanted(index)) continue
       if (place.state === 'running') {
