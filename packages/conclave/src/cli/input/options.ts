@@ -6,7 +6,8 @@ import { jsonLogger, logsJson } from '../../api/json-log.ts'
 import { LOG_ENVIRONMENT_VARIABLE } from '../../api/local-cluster/node-log.ts'
 import type { PortRange } from '../../api/port-range.ts'
 import { checkName } from './znode-path.ts'
-import { duration, list, megabytes, positiveDuration, wholeNumber } from './quantities.ts'
+import { memoryLimit } from './memory-limit.ts'
+import { countOrCores, duration, list, positiveDuration, wholeNumber } from './quantities.ts'
 import { splitReference } from '../../api/modules/load-export.ts'
 
 /** The options that several commands share. */
@@ -18,9 +19,12 @@ export function clusterOption(): Option {
 }
 
 export function nodesOption(): Option {
-  return new Option('-n, --nodes <count>', 'how many nodes to start on this machine')
+  return new Option(
+    '-n, --nodes <count>',
+    "how many nodes to start on this machine; 'max' starts one per CPU core",
+  )
     .default(4)
-    .argParser(wholeNumber(1))
+    .argParser(countOrCores)
 }
 
 export function slotsOption(): Option {
@@ -38,7 +42,7 @@ export function maxTaskHeapOption(): Option {
   return new Option(
     '--max-task-heap <size>',
     'fail a task whose heap exceeds this size, such as 512MB (default: the Node.js limit)',
-  ).argParser(megabytes)
+  ).argParser(memoryLimit('--max-task-heap'))
 }
 
 export function labelsOption(): Option {

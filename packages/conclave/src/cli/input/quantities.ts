@@ -1,3 +1,4 @@
+import { availableParallelism } from 'node:os'
 import type { RateLimit } from '@conclave/cluster'
 import {
   MAX_TIMER_MS,
@@ -20,6 +21,13 @@ export function wholeNumber(min: number, max: number = Number.MAX_SAFE_INTEGER):
     const upTo = max === Number.MAX_SAFE_INTEGER ? 'up' : `to ${max}`
     throw new InvalidArgumentError(`It must be a whole number from ${min} ${upTo}.`)
   }
+}
+
+/** Reads a number from 1, or `max` for one per CPU core. */
+export function countOrCores(text: string): number {
+  const value = text.trim().toLowerCase() === 'max' ? availableParallelism() : parseWholeNumber(text)
+  if (value !== undefined && value >= 1) return value
+  throw new InvalidArgumentError("It must be a whole number from 1 up, or 'max' for one per CPU core.")
 }
 
 /** Reads a duration of any length, and returns milliseconds. A number without a unit means seconds. */

@@ -6,6 +6,7 @@ import { clusterOption } from '../../input/options.ts'
 import { count, describeTarget, say, warn } from '../../terminal/output.ts'
 import { withCluster, type ClusterValues } from '../../connecting/with-cluster.ts'
 import { wholeNumber } from '../../input/quantities.ts'
+import { changedTarget, MAX_NODES, parseCount, type Count } from './relative-count.ts'
 
 interface ScaleOptions extends ClusterValues {
   readonly name?: string
@@ -18,15 +19,17 @@ interface ScaleOptions extends ClusterValues {
 export function scaleCommand(): Command {
   return addConnectionOptions(new Command('scale'))
     .description("set or autoscale the total number of nodes, or of a program's replicas (copies)")
-    .argument('[nodes]', 'the total number of nodes or replicas', wholeNumber(1, 10_000))
+    .argument('[nodes]', 'the total number of nodes or replicas, or a change such as +2 or -1', parseCount)
     .option('--name <program>', 'the program to scale (default: unnamed agents)')
     .addOption(clusterOption())
     .addOption(
       new Option('--min <nodes>', 'the minimum for autoscaling; 0 requires a hub').argParser(
-        wholeNumber(0, 10_000),
+        wholeNumber(0, MAX_NODES),
       ),
     )
-    .addOption(new Option('--max <nodes>', 'the maximum for autoscaling').argParser(wholeNumber(1, 10_000)))
+    .addOption(
+      new Option('--max <nodes>', 'the maximum for autoscaling').argParser(wholeNumber(1, MAX_NODES)),
+    )
     .option('--reset', 'remove the target, so that each agent uses its own count again')
     .addHelpText(
       'after',
@@ -35,12 +38,14 @@ export function scaleCommand(): Command {
     .action(scale)
 }
 
-async function scale(nodes: number | undefined, options: ScaleOptions, command: Command): Promise<void> {
-  const target = targetOf(nodes, options)
+async function scale(nodes: Count | undefined, options: ScaleOptions, command: Command): Promise<void> {
+  const given = targetOf(nodes?.value, options)
   const { checkProgramName } = await import('@conclave/cluster')
   checkProgramName(options.name)
   await withCluster(options, command, async cluster => {
     const { name } = options
+    const target =
+      nodes?.isRelative === true ? changedTarget(await cluster.status(), name, nodes.value) : given
     await cluster.scale(target, { name })
     const status = await cluster.status()
     const agents = status.agents.filter(({ program }) => program === name)

@@ -14,11 +14,13 @@ import { dashboardTrustOption, type DashboardTrust } from '../../input/trust-opt
 import { tellDashboard, TOKEN_VARIABLE, tokensOfEnvironment } from '../../connecting/dashboard-access.ts'
 import { reportOutages } from '../../connecting/report-outages.ts'
 import { parseTaskModules } from '../../input/task-modules.ts'
-import { megabytes, positiveDuration } from '../../input/quantities.ts'
+import { memoryLimit } from '../../input/memory-limit.ts'
+import { positiveDuration } from '../../input/quantities.ts'
 import { checkProgram } from '../../guard/check-program.ts'
 import { addListenOptions, stablePortOf, type ListenValues } from './listen-options.ts'
 import { probesOf, serveAgentProbes } from './probes.ts'
 import { sourcesOf, watchSources } from './watch-sources.ts'
+import { warnOfTarget } from './warn-of-target.ts'
 import { loadTaskFiles, watchTasks } from './watch-tasks.ts'
 
 interface UpOptions extends ConnectionValues, NodeValues, ListenValues {
@@ -50,7 +52,7 @@ export function upCommand(): Command {
     .option(
       '--max-memory <size>',
       'gracefully replace a replica that exceeds this much memory, such as 512MB',
-      megabytes,
+      memoryLimit('--max-memory'),
     )
     .option('--watch', 'restart the nodes when their source files change')
     .addOption(
@@ -157,6 +159,7 @@ async function up(program: readonly string[], options: UpOptions, command: Comma
     warn("the copies have the rights of an operator; give 'up' the URL of a secret with the scope work")
   reportOutages(cluster.zk, signal)
   void tellOfLeaders(cluster, signal)
+  void warnOfTarget(cluster, options)
   say(`Cluster ${options.cluster} runs on ${withoutSecret(local.connect)}. Ctrl-C ends it. Look at it with`)
   const config =
     options.clientConfig === undefined ? '' : ` --client-config ${forShell(options.clientConfig)}`

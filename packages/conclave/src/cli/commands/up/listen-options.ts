@@ -55,7 +55,7 @@ export function stablePortOf(values: ListenValues, hasProgram: boolean): StableP
 }
 
 function parseAddress(text: string): Endpoint {
-  const [, ipv6, host = ipv6 ?? '127.0.0.1', digits] = /^(?:\[(.+)\]:|([\w.-]+):)?(\d+)$/.exec(text) ?? []
+  const [, ipv6, host = ipv6 ?? '127.0.0.1', digits] = /^(?:\[(.+)\]:|([\w.-]+)?:)?(\d+)$/.exec(text) ?? []
   const port = Number(digits)
   if (port >= 1 && port <= 65_535) return { host, port }
   throw new InvalidArgumentError(
