@@ -172,4 +172,5 @@ export type { OpenStablePort, StablePort, StablePortEvent, StablePortOptions } f
 export type { ProgramHealth } from './base/members/agent-record.ts'
 export type { ScaleOptions } from './operations/fleet/fleet-control.ts'
 export type { ProgramInfo } from './operations/fleet/programs.ts'
+export { replicaConditionOf } from './operations/fleet/replica-condition.ts'
 export { checkProgramName } from './base/znodes/program-records.ts'

@@ -12,6 +12,13 @@ export const Copy = z.object({
   name: z.string().describe('The id of its node. Other copies are named after their place.'),
   place: z.int().describe('Its number on its host, from 0.'),
   state: z.enum(['starting', 'up', 'stopping', 'down', 'drained']),
+  condition: z
+    .string()
+    .optional()
+    .describe(
+      'Like `state`, but `unready` or `trial` for a replica that is up and not ready. Only in the HTTP API.',
+    ),
+  isOnTrial: z.boolean().optional().describe('It is up, but runs beside the replica that it will replace.'),
   isNode: z.boolean().describe('Whether it has joined the cluster.'),
   restarts: z.int(),
   pid: z.int().optional(),

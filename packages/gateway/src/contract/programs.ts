@@ -20,7 +20,20 @@ export const Program = z.object({
     .string()
     .optional()
     .describe('The exit code or other cause of the latest failure on a host.'),
-  problem: z.string().optional().describe('Describes a crash loop or a lasting shortfall.'),
+  problem: z
+    .string()
+    .optional()
+    .describe('Describes a crash loop, a lasting shortfall, or that all replicas are unready.'),
+  notReady: z
+    .array(
+      Copy.pick({ place: true, problem: true }).extend({
+        host: z.string(),
+        condition: z.enum(['unready', 'trial']),
+      }),
+    )
+    .readonly()
+    .optional()
+    .describe('Up to 20 replicas that are up but do not count as ready. Absent if there are none.'),
 })
 export type Program = z.infer<typeof Program>
 
@@ -30,7 +43,7 @@ export const ProgramView = Program.extend({
     .boolean()
     .describe('Its agents have no name and run task modules, so `nodes` has its copies.'),
   copies: z.array(
-    Copy.pick({ name: true, place: true, state: true }).extend({
+    Copy.pick({ name: true, place: true, state: true, condition: true }).extend({
       host: z.string(),
       isLeading: z.boolean().describe('Whether it leads one of your elections.'),
     }),

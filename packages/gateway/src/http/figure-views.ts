@@ -66,6 +66,8 @@ const AGENT = only<Agent>(['agentId', 'program', 'host', 'pid', 'capacity', 'nod
     'name',
     'place',
     'state',
+    'condition',
+    'isOnTrial',
     'isNode',
     'restarts',
     'pid',

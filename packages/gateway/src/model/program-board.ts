@@ -1,4 +1,4 @@
-import type { ClusterStatus } from '@conclave/cluster'
+import { replicaConditionOf, type ClusterStatus } from '@conclave/cluster'
 import type { ProgramView } from '../contract/programs.ts'
 
 /** Every client gets the whole list after each change. */
@@ -26,12 +26,13 @@ export class ProgramBoard {
       return {
         ...program,
         isPlainNodes,
-        copies: copies.map(({ name, place, state, host, leads }) => ({
-          name,
-          place,
-          state,
-          host,
-          isLeading: leads !== undefined,
+        copies: copies.map(copy => ({
+          name: copy.name,
+          place: copy.place,
+          state: copy.state,
+          condition: replicaConditionOf(copy),
+          host: copy.host,
+          isLeading: copy.leads !== undefined,
         })),
         events: events.slice(-MAX_EVENTS),
       }

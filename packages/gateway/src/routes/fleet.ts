@@ -1,4 +1,4 @@
-import type { Cluster } from '@conclave/cluster'
+import { replicaConditionOf, type Cluster } from '@conclave/cluster'
 import { z } from 'zod'
 import { DeathDeclaration } from '../contract/absence.ts'
 import { Fleet, FleetTarget } from '../contract/fleet.ts'
@@ -16,7 +16,14 @@ export function fleetRoutes(cluster: Cluster): readonly Route[] {
       result: Fleet,
       async handle() {
         const { target, drained, agents } = await cluster.status()
-        return { target, drained, agents }
+        return {
+          target,
+          drained,
+          agents: agents.map(agent => ({
+            ...agent,
+            copies: agent.copies?.map(copy => ({ ...copy, condition: replicaConditionOf(copy) })),
+          })),
+        }
       },
     }),
     route({

@@ -2,6 +2,7 @@ import { UsageError } from '@conclave/core'
 import type { CopyInfo, ProgramHealth } from '../../base/members/agent-record.ts'
 import type { FleetSettings, FleetTarget } from '../../base/znodes/fleet-records.ts'
 import type { ProgramRecord } from '../../base/znodes/program-records.ts'
+import { replicaConditionOf } from './replica-condition.ts'
 import type { ListedAgent } from './shares.ts'
 
 /** A program that agents keep alive, summed over all hosts. */
@@ -12,7 +13,18 @@ export interface ProgramInfo extends ProgramHealth {
   readonly target: FleetTarget | null
   /** The queues that a named target autoscales on. Absent until a copy has offered to run tasks. */
   readonly queues?: readonly string[] | undefined
+  /** Up to 20 replicas that are up but do not count as ready, the unready ones first. Absent if there are none. */
+  readonly notReady?:
+    | readonly {
+        readonly host: string
+        readonly place: number
+        readonly condition: 'unready' | 'trial'
+        readonly problem?: string | undefined
+      }[]
+    | undefined
 }
+
+const MAX_NOT_READY = 20
 
 /** This many failures of one replica are a crash loop. */
 export const CRASH_LOOP_FAILURES = 3
@@ -29,11 +41,15 @@ export function programsOf(
     const record = name === null ? undefined : records.get(name)
     const target = name === null ? settings.target : (record?.target ?? null)
     if (own.length === 0 && target === null) return []
+    const total = totalOf(own, target?.min ?? 0, settings.drained)
+    const notReady = notReadyOf(own)
     return {
       name,
       target,
       queues: record?.serves?.queues,
-      ...totalOf(own, target?.min ?? 0, settings.drained),
+      ...total,
+      problem: total.problem ?? outageOf(total, notReady),
+      ...(notReady.length > 0 && { notReady }),
     }
   })
 }
@@ -48,6 +64,25 @@ export function demandUnnamed(verb: 'scale' | 'restart', agents: readonly Listed
 
 export function namesOf(agents: readonly ListedAgent[]): string[] {
   return [...new Set(agents.flatMap(({ program }) => program ?? []))].sort()
+}
+
+function notReadyOf(agents: readonly ListedAgent[]): NonNullable<ProgramInfo['notReady']> {
+  const each = (condition: 'unready' | 'trial'): NonNullable<ProgramInfo['notReady']> =>
+    agents.flatMap(({ host, copies }) =>
+      copies
+        .filter(copy => replicaConditionOf(copy) === condition)
+        .map(({ place, problem }) => ({ host, place, condition, problem })),
+    )
+  return [...each('unready'), ...each('trial')].slice(0, MAX_NOT_READY)
+}
+
+/** An agent waits before it reports a shortfall, but a program whose replicas are all unready is a problem at once. */
+function outageOf(
+  { desired, ready }: ProgramHealth,
+  [first]: NonNullable<ProgramInfo['notReady']>,
+): string | undefined {
+  if (desired === 0 || ready > 0 || first?.condition !== 'unready') return undefined
+  return `on ${first.host}, replica ${first.place} is unready: ${first.problem}`
 }
 
 function totalOf(agents: readonly ListedAgent[], min: number, drained: readonly string[]): ProgramHealth {

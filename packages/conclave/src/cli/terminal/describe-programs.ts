@@ -32,7 +32,7 @@ export function ownProgramsOf({
 /** The lines for `status`. */
 export function describePrograms(programs: readonly ProgramInfo[]): readonly (Shown | string)[] {
   return programs.flatMap(program => {
-    const { name, target, ready, desired, restarts, cpu, problem } = program
+    const { name, target, ready, desired, restarts, cpu } = program
     const parts = [
       `program  ${nameOfProgram(program)}`,
       `${ready} of ${desired} ready`,
@@ -42,7 +42,7 @@ export function describePrograms(programs: readonly ProgramInfo[]): readonly (Sh
         ? []
         : [`target ${[...new Set([target.min, target.max])].join(' to ')}`]),
     ]
-    return [parts.join('  '), ...(problem === undefined ? [] : [paint(`    ${problem}`, 'bad')])]
+    return [parts.join('  '), ...notesOf(program, '    ')]
   })
 }
 
@@ -51,10 +51,22 @@ export function programTable(
   programs: readonly ProgramInfo[],
   maxWidth: number = Infinity,
 ): readonly Shown[] {
-  const failing = programs.filter(({ problem }) => problem !== undefined)
   return [
     formatTable(COLUMNS, programs, { maxWidth }),
-    ...failing.map(each => paint(`${nameOfProgram(each)}: ${each.problem}`, 'bad')),
+    ...programs.flatMap(each => notesOf(each, `${nameOfProgram(each)}: `)),
+  ]
+}
+
+/** The program's problem, and a line for each replica that is unready or on trial. */
+function notesOf({ problem, notReady = [] }: ProgramInfo, prefix: string): readonly Shown[] {
+  return [
+    ...(problem === undefined ? [] : [paint(prefix + problem, 'bad')]),
+    ...notReady.map(({ host, place, condition, problem: reason }) =>
+      paint(
+        `${prefix}replica ${place} on ${host}  ${condition}${reason === undefined ? '' : `: ${reason}`}`,
+        condition === 'unready' ? 'warning' : 'news',
+      ),
+    ),
   ]
 }
 
