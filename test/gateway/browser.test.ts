@@ -98,6 +98,7 @@ test('overview - the keyboard reaches each node', options, async () => {
 test('overview - a node can be drained, and the cluster scaled', options, async () => {
   await page.getByRole('button', { name: 'Scale' }).click()
   await page.getByRole('button', { name: 'Let each agent decide' }).click()
+  await page.getByRole('button', { name: 'Remove the target' }).click()
   await page.getByRole('button', { name: 'Let each agent decide' }).waitFor({ state: 'detached' })
   await page.locator('.node.worker').first().click()
   await page.getByRole('dialog').getByRole('button', { name: 'Drain' }).click()

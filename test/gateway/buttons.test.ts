@@ -48,6 +48,7 @@ test('overview - the secret can be rotated, and a host drained', async () => {
   await page.getByText('The nodes have a new secret').waitFor()
   expect(await secret()).not.toEqual(before)
   await click(`Drain host ${hostname()}`)
+  await click('Drain the host')
   await click(`Let ${hostname()} work again`)
   await page.getByRole('button', { name: 'Drain host' }).waitFor()
 })

@@ -1,3 +1,7 @@
+import { rmSync, writeFileSync } from 'node:fs'
+import { hostname } from 'node:os'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { eventually } from '@conclave/testing'
 import { startAgent } from 'conclave'
 import { expect, test } from 'vitest'
@@ -74,6 +78,7 @@ test(
     await picture.getByRole('button', { name: 'Scale' }).click()
     const old = await untilUp(2)
     await picture.getByRole('button', { name: 'Restart' }).click()
+    await page.getByRole('button', { name: 'Restart the program' }).click()
     const copies = await untilUp(2, old)
     await picture.getByText(/2 of 2 ready, 2 restarts, .* CPU/).waitFor()
     await picture.getByText('1 leads').waitFor()
@@ -88,5 +93,67 @@ test(
     expect(await brokenRules(page)).toEqual([])
     await page.setViewportSize(PHONE)
     await eventually(async () => expect(await tooWide(page)).toEqual([]))
+  },
+)
+
+test(
+  'programs - each view shows unready replicas, and the overview asks before it stops any program',
+  { tags: ['browser'] },
+  async () => {
+    await using scene = await hubScene({ dashboard: { port: 0 } })
+    const broken = join(scene.folder, 'broken')
+    const program = fileURLToPath(new URL('./support/checked-replica.mjs', import.meta.url))
+    const options = { connect: scene.url, command: [process.execPath, program, broken] }
+    await using _web = await startAgent({ ...options, name: 'web', nodes: 2 })
+    await using _mail = await startAgent({ ...options, name: 'mail', nodes: 1, command: ['sleep', '600'] })
+    const operator = await scene.hub.addSecret({ name: 'ops', scope: 'operate' })
+    await using browser = await launchBrowser()
+    const page = await browser.newPage()
+    await page.goto(`${scene.hub.dashboard!.url}/?token=${new URL(operator).password}`)
+    const web = page.getByRole('region', { name: 'Program web' })
+    await web.getByText('2 of 2 ready').waitFor()
+
+    writeFileSync(broken, '')
+    await page.getByRole('heading', { name: 'web is failing' }).waitFor()
+    for (const place of [0, 1]) await web.getByText(`${place} unready`).waitFor()
+    await web.getByText(/Replica 1 on .* is unready: .*check/).waitFor()
+    await page
+      .getByRole('cell', { name: /^unready: .*check/ })
+      .first()
+      .waitFor()
+    await takePicture(page, 'programs-unready')
+    expect(await brokenRules(page)).toEqual([])
+    for (const [command, code, text] of [
+      ['status', 0, /0 of 2 ready[^]*replica 1 on \S+ {2}unready: .*check/],
+      ['top', 0, /web: replica 1 on \S+ {2}unready: .*check/],
+      ['doctor', 1, /0 of 2 copies ready: .*check/],
+    ] as const)
+      expect(await run([command], { CONCLAVE_CONNECT: operator })).toMatchObject({
+        code,
+        output: expect.stringMatching(text),
+      })
+    rmSync(broken)
+    await web.getByText('2 of 2 ready').waitFor()
+
+    const dialog = page.getByRole('dialog')
+    await web.getByLabel('Fewest copies').fill('0')
+    await web.getByRole('button', { name: 'Scale' }).click()
+    await dialog.getByText('Autoscaling may stop 2 of the 2 replicas of web.').waitFor()
+    await dialog.getByRole('button', { name: 'Close' }).click()
+    await page
+      .getByRole('button', { name: `Drain host ${hostname()}` })
+      .first()
+      .click()
+    for (const text of ['2 replicas of web', '1 replica of mail'])
+      await dialog.getByText(`Stops ${text}. No other host can run it`).waitFor()
+    await takePicture(page, 'programs-drain')
+    expect(await brokenRules(page)).toEqual([])
+    expect(await (await scene.connect()).status()).toMatchObject({
+      drained: [],
+      programs: [{ target: null }, { target: null }],
+    })
+    await dialog.getByRole('button', { name: 'Drain the host' }).click()
+    await page.getByRole('heading', { name: 'No replica of mail or web runs' }).waitFor()
+    await takePicture(page, 'programs-drained')
   },
 )

@@ -1,24 +1,32 @@
-import type { Fleet } from '@conclave/gateway'
+import type { ClusterView, Fleet } from '@conclave/gateway'
 import type { JSX } from 'preact'
 import { Failure } from '../frame/failure.tsx'
 import { number } from '../frame/format.ts'
+import { useConfirmation } from '../frame/use-confirmation.tsx'
 import { url } from '../live/url.ts'
 import { useAction } from '../live/use-action.ts'
+import { beforeStoppingReplica, type ReplicaVerb } from './stop-questions.ts'
 
 interface CopiesProps {
   readonly fleet: Fleet
-  readonly hasControls: boolean
+  readonly view: ClusterView
   readonly onWritten: () => void
 }
 
 /** The copies of a user's own program. */
-export function Copies({ fleet, hasControls, onWritten }: CopiesProps): JSX.Element {
+export function Copies({ fleet, view, onWritten }: CopiesProps): JSX.Element {
   const { isBusy, failure, act } = useAction()
+  const { ask, dialog } = useConfirmation()
   const rows = fleet.agents.flatMap(({ host, runsService, copies = [] }) =>
     runsService === true ? copies.map(copy => ({ ...copy, host })) : [],
   )
-  const button = (verb: string, name: string, onClick: () => void): JSX.Element => (
-    <button class="btn small" disabled={isBusy} aria-label={`${verb} ${name}`} onClick={onClick}>
+  const button = (verb: ReplicaVerb, name: string, action: () => void): JSX.Element => (
+    <button
+      class="btn small"
+      disabled={isBusy}
+      aria-label={`${verb} ${name}`}
+      onClick={() => ask(beforeStoppingReplica(verb, name, view), action)}
+    >
       {verb}
     </button>
   )
@@ -27,7 +35,8 @@ export function Copies({ fleet, hasControls, onWritten }: CopiesProps): JSX.Elem
       <div class="section-head">
         <h2 id="h-copies">Copies</h2>
         <span class="note">
-          {number(rows.filter(({ state }) => state === 'up').length)} of {number(rows.length)} are up
+          {number(rows.filter(({ condition }) => condition === 'up').length)} of {number(rows.length)} are
+          ready
         </span>
       </div>
       <table>
@@ -42,11 +51,11 @@ export function Copies({ fleet, hasControls, onWritten }: CopiesProps): JSX.Elem
           </tr>
         </thead>
         <tbody>
-          {rows.map(({ name, host, state, problem, pid, port, restarts }) => (
+          {rows.map(({ name, host, state, condition = state, problem, pid, port, restarts }) => (
             <tr key={`${name} ${pid}`}>
               <td class="mono">{name}</td>
               <td>{host}</td>
-              <td>{problem === undefined ? state : `${state}: ${problem}`}</td>
+              <td>{problem === undefined ? condition : `${condition}: ${problem}`}</td>
               <td class="right mono">{port}</td>
               <td class="right">{number(restarts)}</td>
               <td class="right writes">
@@ -55,7 +64,7 @@ export function Copies({ fleet, hasControls, onWritten }: CopiesProps): JSX.Elem
                     act('PUT', url`/fleet/drained/${name}`, { onDone: onWritten }),
                   )}{' '}
                 {state === 'up' &&
-                  hasControls &&
+                  view.hasControls &&
                   button('Kill', name, () => act('POST', url`/nodes/${name}/kill`, { onDone: onWritten }))}
               </td>
             </tr>
@@ -63,6 +72,7 @@ export function Copies({ fleet, hasControls, onWritten }: CopiesProps): JSX.Elem
         </tbody>
       </table>
       <Failure reason={failure} />
+      {dialog}
     </section>
   )
 }

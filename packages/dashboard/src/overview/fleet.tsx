@@ -3,11 +3,13 @@ import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { Failure } from '../frame/failure.tsx'
 import { count, number } from '../frame/format.ts'
+import { useConfirmation } from '../frame/use-confirmation.tsx'
 import { url } from '../live/url.ts'
 import { useAction } from '../live/use-action.ts'
 import { useRead } from '../live/use-read.ts'
 import { Copies } from './copies.tsx'
 import { RotateSecret } from './rotate-secret.tsx'
+import { beforeDrainingHost } from './stop-questions.ts'
 import { Target } from './target.tsx'
 
 interface FleetSectionProps {
@@ -19,7 +21,14 @@ interface FleetSectionProps {
 /** How many nodes the agents keep alive, on which hosts, and who owns the partitions. */
 export function Fleet({ view, withoutService }: FleetSectionProps): JSX.Element | null {
   const [revision, setRevision] = useState(0)
-  const live = { everyMs: view.nodes.length === 0 ? 1_000 : 5_000, revision: String(revision) }
+  // Read again after each change of a replica, so that the tables never contradict the headline.
+  const replicas = view.programs?.flatMap(({ copies }) =>
+    copies.map(({ name, condition }) => [name, condition]),
+  )
+  const live = {
+    everyMs: view.nodes.length === 0 ? 1_000 : 5_000,
+    revision: JSON.stringify([revision, replicas]),
+  }
   const { result: fleet } = useRead<FleetState>('/fleet', live)
   const { result: partitions = [] } = useRead<readonly Partition[]>('/partitions', live)
   const hasService = fleet?.agents.some(({ runsService }) => runsService) === true
@@ -29,7 +38,7 @@ export function Fleet({ view, withoutService }: FleetSectionProps): JSX.Element 
   const onWritten = (): void => setRevision(last => last + 1)
   return (
     <div class="below">
-      {hasService && <Copies fleet={fleet} hasControls={view.hasControls} onWritten={onWritten} />}
+      {hasService && <Copies fleet={fleet} view={view} onWritten={onWritten} />}
       <section aria-labelledby="h-agents">
         <div class="section-head">
           <h2 id="h-agents">Agents</h2>
@@ -60,9 +69,10 @@ interface FleetProps {
 function Agents({ fleet, onWritten }: FleetProps): JSX.Element {
   const { agents, drained } = fleet
   const unnamed = agents.filter(({ program }) => program === undefined)
+  const { ask, dialog } = useConfirmation()
   return (
     <>
-      {' '}
+      {dialog}
       <table>
         <thead>
           <tr>
@@ -85,7 +95,11 @@ function Agents({ fleet, onWritten }: FleetProps): JSX.Element {
               <td class="right">{number(agent.nodes.length)}</td>
               <td class="right writes">
                 {!drained.some(({ name }) => name === agent.host) && (
-                  <DrainHost host={agent.host} onWritten={onWritten} />
+                  <DrainHost
+                    host={agent.host}
+                    confirm={drain => ask(beforeDrainingHost(agent.host, fleet), drain)}
+                    onWritten={onWritten}
+                  />
                 )}
               </td>
             </tr>
@@ -97,6 +111,7 @@ function Agents({ fleet, onWritten }: FleetProps): JSX.Element {
           key={JSON.stringify(fleet.target)}
           path="/fleet/target"
           noun="nodes"
+          program={null}
           target={fleet.target}
           present={unnamed.reduce((sum, { nodes }) => sum + nodes.length, 0)}
           onWritten={onWritten}
@@ -106,13 +121,13 @@ function Agents({ fleet, onWritten }: FleetProps): JSX.Element {
   )
 }
 
-function DrainHost({
-  host,
-  onWritten,
-}: {
+interface DrainHostProps {
   readonly host: string
+  readonly confirm: (drain: () => void) => void
   readonly onWritten: () => void
-}): JSX.Element {
+}
+
+function DrainHost({ host, confirm, onWritten }: DrainHostProps): JSX.Element {
   const { isBusy, failure, act } = useAction()
   return (
     <>
@@ -120,8 +135,8 @@ function DrainHost({
         class="btn small"
         disabled={isBusy}
         aria-label={`Drain host ${host}`}
-        title="Give the nodes of this host no more work"
-        onClick={() => act('PUT', url`/fleet/drained/${host}`, { onDone: onWritten })}
+        title="Stop all programs on this host"
+        onClick={() => confirm(() => act('PUT', url`/fleet/drained/${host}`, { onDone: onWritten }))}
       >
         Drain host
       </button>

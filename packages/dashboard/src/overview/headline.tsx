@@ -3,6 +3,7 @@ import type { JSX } from 'preact'
 import { addressOf } from '../frame/address.ts'
 import { count, duration, number } from '../frame/format.ts'
 import { inOffice, outageOf } from '../live/cluster-state.ts'
+import { alarmOf } from './program-headline.ts'
 import { ownPrograms } from './programs.tsx'
 
 export interface HeadlineProps {
@@ -37,13 +38,16 @@ function describe(view: ClusterView, figures: Figures | undefined): Sentences {
         : 'The state of the cluster is unknown'
     return { title, more: 'The figures below may be out of date.' }
   }
-  const failing = troubles.find(({ kind }) => kind === 'programFailing')
-  if (failing !== undefined) return { title: failing.title, more: readinessOf(view.programs ?? []) }
   const programs = ownPrograms(view)
+  const alarm = alarmOf(view)
+  if (alarm !== undefined) {
+    const counted = programs.length > 0 ? programs : (view.programs ?? [])
+    return { title: alarm, more: counted.length > 0 ? readinessOf(counted) : '' }
+  }
   if (nodes.length === 0) {
     const hasQueues = (figures?.queues?.count ?? 0) > 0
     return {
-      title: `The agents keep ${count(programs.length, 'program')} alive`,
+      title: `The agents keep ${count(programs.filter(({ ready }) => ready > 0).length, 'program')} alive`,
       more: `${readinessOf(programs)}${hasQueues ? ' No worker runs, so tasks wait.' : ''}`,
     }
   }

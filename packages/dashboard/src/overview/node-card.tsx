@@ -3,9 +3,11 @@ import type { JSX } from 'preact'
 import { useLayoutEffect, useRef } from 'preact/hooks'
 import { AbsenceText, DeclareDead } from '../frame/absence.tsx'
 import { count, duration, number, ordinal } from '../frame/format.ts'
+import { useConfirmation } from '../frame/use-confirmation.tsx'
 import { url } from '../live/url.ts'
 import { useAction } from '../live/use-action.ts'
 import { offers } from './controls.tsx'
+import { beforeStoppingReplica } from './stop-questions.ts'
 
 export interface NodeCardProps {
   readonly nodeId: string
@@ -31,6 +33,7 @@ export function NodeCard({ nodeId, view, figures, onClose }: NodeCardProps): JSX
     card.current?.scrollIntoView({ block: 'nearest' })
   }, [nodeId])
   const { isBusy, failure, act } = useAction()
+  const { ask, dialog } = useConfirmation()
   const node = view.nodes.find(({ id }) => id === nodeId)
   if (node === undefined) return null
   const own = figures?.nodes[nodeId]
@@ -69,7 +72,7 @@ export function NodeCard({ nodeId, view, figures, onClose }: NodeCardProps): JSX
       role="dialog"
       aria-label={nodeId}
       tabIndex={-1}
-      onKeyDown={({ key }) => key === 'Escape' && onClose()}
+      onKeyDown={({ key }) => key === 'Escape' && dialog === null && onClose()}
     >
       <h2>{nodeId}</h2>
       <p class="note">
@@ -100,7 +103,11 @@ export function NodeCard({ nodeId, view, figures, onClose }: NodeCardProps): JSX
               key={action}
               class={action === 'kill' ? 'btn kill' : 'btn'}
               disabled={isBusy || node.state !== 'up'}
-              onClick={() => act('POST', url`/nodes/${nodeId}/${action}`)}
+              onClick={() =>
+                ask(beforeStoppingReplica(name, nodeId, view), () =>
+                  act('POST', url`/nodes/${nodeId}/${action}`),
+                )
+              }
             >
               {name}
             </button>
@@ -109,7 +116,9 @@ export function NodeCard({ nodeId, view, figures, onClose }: NodeCardProps): JSX
           class="btn writes"
           disabled={isBusy || node.state !== 'up'}
           title="Give it no more work"
-          onClick={() => act('PUT', url`/fleet/drained/${nodeId}`)}
+          onClick={() =>
+            ask(beforeStoppingReplica('Drain', nodeId, view), () => act('PUT', url`/fleet/drained/${nodeId}`))
+          }
         >
           Drain
         </button>
@@ -118,6 +127,7 @@ export function NodeCard({ nodeId, view, figures, onClose }: NodeCardProps): JSX
           Close
         </button>
       </div>
+      {dialog}
     </div>
   )
 }

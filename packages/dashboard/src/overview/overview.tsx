@@ -14,6 +14,7 @@ import { Hubs } from './hubs.tsx'
 import { Connecting, Sentence } from './no-cluster.tsx'
 import { NodeCard } from './node-card.tsx'
 import { Numbers } from './numbers.tsx'
+import { alarmOf } from './program-headline.ts'
 import { ownPrograms, Programs } from './programs.tsx'
 import { QueueTable } from './queue-table.tsx'
 import { Stopwatch, useStopwatch } from './stopwatch.tsx'
@@ -36,8 +37,9 @@ export function Overview({ state, selected }: OverviewProps): JSX.Element {
   const troubles = connection === 'live' ? (view.troubles ?? []) : []
   const absent = connection === 'live' && <AbsentWorkers view={view} />
   const hasPrograms = ownPrograms(view).length > 0
+  const hasAlarm = alarmOf({ troubles }) !== undefined
   const headline = <Headline view={view} figures={figures} isLost={connection === 'lost'} />
-  if (view.nodes.length === 0 && hasPrograms) {
+  if (view.nodes.length === 0 && (hasPrograms || hasAlarm)) {
     return (
       <>
         <div class="head">{headline}</div>

@@ -2,8 +2,10 @@ import type { ClusterView } from '@conclave/gateway'
 import type { JSX } from 'preact'
 import { Failure } from '../frame/failure.tsx'
 import { binaryBytes, count, number } from '../frame/format.ts'
+import { useConfirmation } from '../frame/use-confirmation.tsx'
 import { url } from '../live/url.ts'
 import { useAction } from '../live/use-action.ts'
+import { beforeRestarting } from './stop-questions.ts'
 import { Target } from './target.tsx'
 
 type Program = NonNullable<ClusterView['programs']>[number]
@@ -33,6 +35,7 @@ export function Programs({ view }: { readonly view: ClusterView }): JSX.Element 
 function ProgramPicture(program: Program): JSX.Element {
   const { name, target, ready, desired, restarts, memoryBytes, cpu = 0, copies, lastFailure } = program
   const { isBusy, failure, act } = useAction()
+  const { ask, dialog } = useConfirmation()
   return (
     <section aria-label={`Program ${programName(program)}`}>
       <div class="section-head">
@@ -47,9 +50,9 @@ function ProgramPicture(program: Program): JSX.Element {
           <div key={host}>
             <b>{host}</b>
             <ul>
-              {own.map(({ name: copy, place, state, isLeading }, index) => (
-                <li key={index} data-state={isLeading ? 'leads' : state} title={copy}>
-                  <span>{place}</span> {isLeading ? 'leads' : state}
+              {own.map((copy, index) => (
+                <li key={index} data-state={labelsOf(copy)[0]} title={copy.name}>
+                  <span>{copy.place}</span> {labelsOf(copy).join(', ')}
                 </li>
               ))}
             </ul>
@@ -57,12 +60,21 @@ function ProgramPicture(program: Program): JSX.Element {
         ))}
         {copies.length === 0 && <div class="note">No copy runs.</div>}
       </div>
+      {program.notReady?.map(
+        ({ host, place, condition, problem }, index) =>
+          condition === 'unready' && (
+            <p key={index} class="note">
+              Replica {place} on {host} is unready: {problem}
+            </p>
+          ),
+      )}
       {lastFailure !== undefined && <p class="note">Last failure: {lastFailure}</p>}
       {name !== null && (
         <Target
           key={JSON.stringify(target ?? desired)}
           path={url`/programs/${name}/target`}
           noun="copies"
+          program={name}
           target={target}
           present={desired}
         >
@@ -70,13 +82,20 @@ function ProgramPicture(program: Program): JSX.Element {
             type="button"
             class="btn small"
             disabled={isBusy}
-            onClick={() => act('POST', url`/programs/${name}/restart`)}
+            onClick={() => ask(beforeRestarting(program), () => act('POST', url`/programs/${name}/restart`))}
           >
             {isBusy ? 'Restarting…' : 'Restart'}
           </button>
         </Target>
       )}
       <Failure reason={failure} />
+      {dialog}
     </section>
   )
+}
+
+/** The first label chooses the colour, so an unready leader does not look healthy. */
+function labelsOf({ state, condition = state, isLeading }: Program['copies'][number]): readonly string[] {
+  if (!isLeading) return [condition]
+  return condition === 'unready' || condition === 'trial' ? [condition, 'leads'] : ['leads']
 }

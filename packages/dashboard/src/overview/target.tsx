@@ -2,11 +2,15 @@ import type { Fleet } from '@conclave/gateway'
 import type { ComponentChildren, JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { Failure } from '../frame/failure.tsx'
+import { useConfirmation } from '../frame/use-confirmation.tsx'
 import { useAction } from '../live/use-action.ts'
+import { beforeResettingTarget, beforeScaling } from './stop-questions.ts'
 
 interface TargetProps {
   readonly path: string
   readonly noun: 'nodes' | 'copies'
+  /** `null` for the agents without a name. */
+  readonly program: string | null
   readonly target: Fleet['target']
   readonly present: number
   readonly onWritten?: () => void
@@ -18,6 +22,7 @@ interface TargetProps {
 export function Target({
   path,
   noun,
+  program,
   target,
   present,
   onWritten = () => {},
@@ -26,6 +31,7 @@ export function Target({
   const [min, setMin] = useState(target?.min ?? present)
   const [max, setMax] = useState(target?.max ?? present)
   const { isBusy, failure, act } = useAction()
+  const { ask, dialog } = useConfirmation()
   const field = (name: string, value: number, set: (value: number) => void): JSX.Element => (
     <input
       class="field"
@@ -37,12 +43,14 @@ export function Target({
       onInput={({ currentTarget }) => set(currentTarget.valueAsNumber)}
     />
   )
-  return (
+  const form = (
     <form
       class="writes target"
       onSubmit={event => {
         event.preventDefault()
-        act('PUT', path, { body: { min, max }, onDone: onWritten })
+        ask(beforeScaling(program, present, { min, max }), () =>
+          act('PUT', path, { body: { min, max }, onDone: onWritten }),
+        )
       }}
     >
       Keep {field(`Fewest ${noun}`, min, setMin)} to {field(`Most ${noun}`, max, setMax)} {noun}{' '}
@@ -54,7 +62,9 @@ export function Target({
           type="button"
           class="btn small"
           disabled={isBusy}
-          onClick={() => act('DELETE', path, { onDone: onWritten })}
+          onClick={() =>
+            ask(beforeResettingTarget(program), () => act('DELETE', path, { onDone: onWritten }))
+          }
         >
           Let each agent decide
         </button>
@@ -62,5 +72,11 @@ export function Target({
       {children}
       <Failure reason={failure} />
     </form>
+  )
+  return (
+    <>
+      {form}
+      {dialog}
+    </>
   )
 }
