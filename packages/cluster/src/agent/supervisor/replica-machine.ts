@@ -347,7 +347,11 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
     // One of the first replicas may have counted as up before the others showed what the program does.
     if (this.wasUp && (this.#health !== undefined || this.stage >= this.#context.expectedStage())) return
     this.#context.startTimeout.onExceeded(limitMs)
-    this.#kill(`it was not up after ${Math.round(limitMs)} ms: ${this.#whyNotUp()}`)
+    const problem = `it was not up after ${Math.round(limitMs)} ms: ${this.#whyNotUp()}`
+    // In a shared outage, the registry lists this replica as a fallback. A kill would fail the calls that it is serving.
+    const mayServe = this.reports.instances.some(({ state }) => state === 'waiting')
+    if (this.#context.settings.failOpen && mayServe) this.#stop(problem, nowMs)
+    else this.#kill(problem)
   }
 
   /** What a replica does after its start, for example as a new leader, says nothing about the start of the next. */
