@@ -1,0 +1,56 @@
+// A replica of the service in `Fleet`. Files in the folder `FAULTS` switch its faults on, and it appends its events to `JOURNAL`.
+
+import { appendFileSync, existsSync } from 'node:fs'
+import { createServer } from 'node:http'
+import { hostname } from 'node:os'
+import { connectCluster } from 'conclave'
+
+/** The time that the news of a failed check may take, until the port, the registry and the election have acted. */
+const NOTICE_MS = 500
+
+const { FAULTS, JOURNAL, PORT } = process.env
+const replica = `${hostname()}:${process.pid}`
+const has = fault => existsSync(`${FAULTS}/${fault}-all`) || existsSync(`${FAULTS}/${fault}-${replica}`)
+const note = (event, details) =>
+  appendFileSync(JOURNAL, `${JSON.stringify({ event, replica, ...details })}\n`)
+let failedAtMs = []
+
+const cluster = await connectCluster({ closeOnSignal: true })
+const shop = cluster.service('shop')
+const relay = async response => [response.status, await response.text()]
+const query = () => [has('database') ? 500 : 200, replica]
+const routes = {
+  '/plain': () => [has('bug') ? 500 : 200, replica],
+  '/data': query,
+  '/peer-plain': () => shop.fetch('/plain', { method: 'POST' }).then(relay),
+  '/peer-data': () => shop.fetch('/data', { method: 'POST' }).then(relay),
+  '/leader': () => shop.fetchLeader('/write', { method: 'POST' }).then(relay),
+  '/write': () => shop.asLeader(query),
+}
+
+function check() {
+  if (has('database')) failedAtMs.push(performance.now())
+  else failedAtMs = []
+  return query()
+}
+
+async function serve(path) {
+  const failedChecks = failedAtMs.filter(atMs => performance.now() - atMs >= NOTICE_MS).length
+  const arrival = has('database') && { path, failedChecks }
+  const answer = await routes[path]()
+  if (arrival) note('servedWithoutDatabase', arrival)
+  return answer
+}
+
+async function respond(url, response) {
+  try {
+    const [status, body] = url === '/health' ? check() : await serve(url)
+    response.writeHead(status).end(body)
+  } catch (error) {
+    response.writeHead(error.statusCode ?? 500, error.headers).end(`${error.code}: ${error.message}`)
+  }
+}
+
+const server = createServer(({ url }, response) => void respond(url, response))
+await shop.register(server.listen(Number(PORT)))
+await shop.lead(() => note('leads'), { preferReady: true })
