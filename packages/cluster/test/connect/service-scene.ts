@@ -1,5 +1,6 @@
 import { createServer } from 'node:http'
 import { connectCluster } from '@conclave/cluster'
+import type { HealthOptions } from '@conclave/discovery'
 import { inMemoryServer } from '@conclave/testing'
 import { onTestFinished } from 'vitest'
 
@@ -20,7 +21,11 @@ export async function serviceScene() {
   const instance = async (
     id: string,
     handle: (context) => unknown = () => id,
-    { noticeMs = 0, health = undefined, ...options } = {},
+    {
+      noticeMs = 0,
+      health,
+      ...options
+    }: { noticeMs?: number; health?: HealthOptions } & Record<string, unknown> = {},
   ) => {
     const cluster = await connect(options)
     const shop = cluster.service('shop')
