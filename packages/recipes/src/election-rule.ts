@@ -43,8 +43,13 @@ export function isInternalElection(path: string): boolean {
   return /^\/conclave\/[^/]+\/|\.lists\/[^/]+$/.test(path)
 }
 
+/** Whether the previous leader has handed over to the candidate with this znode. @internal */
+export function wasNamed(path: string): boolean {
+  return path.includes(`-${NAMED}`, path.lastIndexOf('/'))
+}
+
 function priorityOf(name: string): number {
-  if (name.includes(`-${NAMED}`)) return Infinity
+  if (wasNamed(name)) return Infinity
   return Number(/-p(\d+)-latch-/.exec(name)?.[1] ?? 0)
 }
 

@@ -31,6 +31,11 @@ export interface AgentSettings extends ClusterOptions {
    * it leads or holds a lock. Default `false`.
    */
   readonly failOpen?: boolean | undefined
+  /**
+   * Pins the release of a `command`: the real path of the working folder, and the variables. Healing and scaling then use the last
+   * good release. A restart takes the release on disk, and every host rolls back unless all hosts pass. Default `false`.
+   */
+  readonly rollback?: boolean | undefined
   /** Each copy gets a free port from the first to the last. Default: any free port. */
   readonly ports?: readonly [first: number, last: number] | undefined
   /**
@@ -42,6 +47,10 @@ export interface AgentSettings extends ClusterOptions {
   readonly maxMemoryBytes?: number | undefined
   /** Serves HTTP on one port, and forwards each request to a healthy copy. Default: no such port. */
   readonly listen?: StablePortOptions | undefined
+  /** Reads the present variables of the program's files. It may throw. @internal */
+  readonly readVariables?: (() => Readonly<Record<string, string | undefined>>) | undefined
+  /** The folder in which an agent with `rollback` remembers its releases for its next start. @internal */
+  readonly stateFolder?: string | undefined
   /** The package `conclave` provides the proxy. @internal */
   readonly openStablePort?: OpenStablePort | undefined
 }
@@ -63,6 +72,9 @@ const OPTIONS: OptionNames<AgentOptions & CommandAgentOptions> = {
   healing: true,
   health: true,
   failOpen: true,
+  rollback: true,
+  readVariables: true,
+  stateFolder: true,
   ports: true,
   overlap: true,
   command: true,
@@ -101,6 +113,10 @@ export function checkAgentOptions(options: Partial<AgentOptions & CommandAgentOp
     !(Array.isArray(command) && command[0] && command.every(word => typeof word === 'string'))
   )
     throw new UsageError("command must be a list of a program and its arguments, such as ['node', 'app.js']")
+  if (options.rollback === true && command === undefined)
+    throw new UsageError(
+      'rollback needs `command`, because the path of a `program` does not follow a release',
+    )
   if (health !== undefined && typeof health !== 'function')
     throw new UsageError('health must be a function that returns the checks of a copy')
   if (ports !== undefined && !(ports[0] >= 1 && ports[0] <= ports[1] && ports[1] <= 65_535))

@@ -16,7 +16,6 @@ import {
   UsageError,
   uuid,
   withFields,
-  WorkingFolder,
   type Logger,
   type Platform,
 } from '@conclave/core'
@@ -24,13 +23,8 @@ import { PersistentNode, SharedValue } from '@conclave/recipes'
 import { sessionOptions } from '../connect/options.ts'
 import { warnOfUnusedByAgent } from '../connect/unused-options.ts'
 import { FleetView } from '../operations/fleet/fleet-view.ts'
-import {
-  restartFailed,
-  serveRestarts,
-  trialOf,
-  type RestartAnswer,
-  type AgentRestartOptions,
-} from '../operations/fleet/restart-request.ts'
+import { releasesOf, restartIdAtStart } from '../operations/fleet/releases.ts'
+import { restartFailed, trialOf, type AgentRestartOptions } from '../operations/fleet/restart-request.ts'
 import {
   isSpared,
   readinessElsewhere,
@@ -50,9 +44,11 @@ import {
   type CommandAgentOptions,
 } from './agent-options.ts'
 import { isCommand } from './process/node-process.ts'
+import { ReleaseFiles } from './process/release-files.ts'
 import { findListener, ReplicaPorts } from './process/replica-ports.ts'
 import type { ReplicaSessions } from './process/replica-sessions.ts'
 import { Replicas } from './replicas.ts'
+import { Restarts } from './restarts.ts'
 import type { StablePort } from './stable-port.ts'
 import { MEMORY_INTERVAL_MS, USAGE_INTERVAL_MS, UsageMeter } from './usage-meter.ts'
 
@@ -80,6 +76,7 @@ export class Agent {
   readonly #logger: Logger
   readonly #layout: ClusterLayout
   readonly #replicas: Replicas
+  readonly #files: ReleaseFiles
   readonly #usage: UsageMeter
   readonly #lifecycle = new Lifecycle('the agent')
   /** Aborts when `close` begins. */
@@ -103,7 +100,9 @@ export class Agent {
   #stablePort: StablePort | undefined
   #publishedRecord: string | undefined
   #hasOldLeader = false
-  #restartAnswer: RestartAnswer | undefined
+  #restarts: Restarts | undefined
+  /** The latest state of the fleet, once the agent has chosen its first release from it. */
+  #releaseState: FleetState | undefined
 
   constructor(options: AgentOptions | CommandAgentOptions) {
     checkAgentOptions(options)
@@ -118,16 +117,18 @@ export class Agent {
     // Allow any number of listeners, because the agent ends the sessions of many replicas at once.
     setMaxListeners(0, this.#closed.signal)
     this.#usage = new UsageMeter(this.#platform.clock)
+    this.#files = new ReleaseFiles(options, this.#layout.cluster, this.#logger)
     this.#replicas = new Replicas({
       options,
       cluster: this.#layout.cluster,
       platform: this.#platform,
       logger: this.#logger,
-      folder: new WorkingFolder(),
+      files: this.#files,
       ports: new ReplicaPorts(options.ports),
       findListener: port => findListener(port, this.#zk?.localAddress),
       stablePort: () => this.#stablePort,
       endSessions: sessions => this.#endSessions(sessions),
+      takeTurn: async release => this.#restarts?.takeTurn(release),
       onChange: () => this.#onChange(),
     })
   }
@@ -144,6 +145,8 @@ export class Agent {
     void this.#watchUsage()
     // A command must not run on a drained host. Nodes get no work there, so they start at once.
     this.#awaitsPlan = isCommand(this.#options)
+    if (!this.#awaitsPlan)
+      this.#replicas.step({ type: 'started', release: this.#files.onDisk(), settledId: undefined })
     this.scale(this.#options.nodes)
     const connecting = ZooKeeper.connect(this.#options.connect, {
       ...sessionOptions(this.#options),
@@ -161,12 +164,20 @@ export class Agent {
     await orAborted(this.#register(zk), signal)
     if (isCommand(this.#options) || name !== undefined) await orAborted(this.#followFleet(zk), signal)
     else this.#followPlan(zk).catch(this.#warn('the agent cannot follow the plan'))
-    serveRestarts(zk, this.#layout, {
+    this.#restarts = new Restarts({
+      zk,
+      layout: this.#layout,
       agentId: this.id,
+      program: name,
+      replicas: this.#replicas,
+      logger: this.#logger,
       signal: this.#closing.signal,
-      restart: options => this.restart(options),
-      answer: answer => ((this.#restartAnswer = answer), this.#onChange()),
-    }).catch(this.#warn('the agent cannot take requests to restart'))
+      onChange: () => {
+        if (this.#releaseState !== undefined) this.#followReleases(this.#releaseState)
+        this.#onChange()
+      },
+    })
+    this.#restarts.serve().catch(this.#warn('the agent cannot take requests to restart'))
     await Promise.all([...this.#replicas.processes.values()].map(({ spawned }) => spawned))
   }
 
@@ -235,11 +246,36 @@ export class Agent {
       const self = state.agents.find(({ agentId }) => agentId === this.id)
       if (self === undefined) return
       this.#spared = isSpared(self, state.settings.target) ? { self, state } : undefined
+      if (isCommand(this.#options)) this.#followReleases(state)
       const share = shareOf(self, this.size, state, this.#ownSize)
       this.#replicas.step({ type: 'fleet', ...readinessElsewhere(self, share, state) })
       this.#plan(share, state.settings.drained)
     }, this.#warn('the settings of the fleet are not applied'))
     this.#onChange()
+  }
+
+  /** Tells the supervisor what the other hosts run. The first call chooses the release to start with. */
+  #followReleases(state: FleetState): void {
+    const { name: program } = this.#options
+    const { agents, restarts = { hosts: [] } } = state
+    const peers = agents.filter(agent => agent.program === program && agent.agentId !== this.id)
+    const others = peers.flatMap(releasesOf)
+    const { last } = restarts
+    const { comparesFolders } = this.#files
+    if (this.#releaseState === undefined) {
+      const first = this.#files.first(last)
+      const restartId = restartIdAtStart(
+        { host: hostname(), folder: first.info.folder, comparesFolders },
+        restarts,
+        others,
+      )
+      const release = { ...first, info: { ...first.info, restartId } }
+      this.#replicas.step({ type: 'started', release, settledId: restartId })
+    }
+    this.#releaseState = state
+    const isRestarting =
+      this.#restarts?.isRequested !== false || peers.some(({ rollout }) => rollout !== undefined)
+    this.#replicas.step({ type: 'fleetReleases', last, others, comparesFolders, isRestarting })
   }
 
   #warnOfOldLeader({ plan, hasCandidates }: FleetState): void {
@@ -292,15 +328,10 @@ export class Agent {
 
   /**
    * Replaces one replica at a time, leaders last. Each new replica must be up and stay healthy for `trialMs`.
-   * Otherwise the call rejects with the code `RESTART_FAILED`, and the remaining replicas keep running.
+   * Otherwise the call rejects with the code `RESTART_FAILED`, and the remaining replicas keep running. With `rollback`, it
+   * first restores the replaced replicas.
    */
-  restart(options: AgentRestartOptions = {}): Promise<void> {
-    const restarting = this.#restart(options)
-    restarting.catch(this.#warn('a restart has failed'))
-    return restarting
-  }
-
-  async #restart(options: AgentRestartOptions): Promise<void> {
+  async restart(options: AgentRestartOptions = {}): Promise<void> {
     checkOptions('restart', options, { trialMs: true, signal: true })
     const failure = await this.#replicas.restart(trialOf(options), options.signal)
     if (failure !== undefined) throw restartFailed(failure)
@@ -386,8 +417,10 @@ export class Agent {
       furtherNodes: this.#replicas.views.furtherNodes(),
       runsService: isCommand(this.#options) || this.#fleet !== undefined,
       onlyServes: this.#replicas.views.onlyServes,
+      rollsBack: this.#options.rollback === true,
+      rollout: this.#replicas.views.rollout,
       health: { ...this.#replicas.views.health(this.#platform.clock.nowMs()), ...this.#usage.total },
     }
-    return encodeAgentRecord(record, this.#restartAnswer)
+    return encodeAgentRecord(record, this.#restarts?.answer)
   }
 }

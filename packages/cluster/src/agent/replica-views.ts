@@ -1,7 +1,7 @@
 // Derives what users see from the state of each replica. The public and stored states are older than `ReplicaState`, and
 // releases up to 0.7.0 drop a replica with an unknown state. So `trial` and `unready` appear as `up` with a further field.
 
-import type { CopyInfo, FurtherNode, ProgramHealth } from '../base/members/agent-record.ts'
+import type { CopyInfo, FurtherNode, ProgramHealth, RolloutInfo } from '../base/members/agent-record.ts'
 import type { AgentNode } from './agent-events.ts'
 import type { ReplicaMachine } from './supervisor/replica-machine.ts'
 import { sizeOf, type Place } from './supervisor/replica-table.ts'
@@ -35,6 +35,10 @@ export class ReplicaViews {
   get onlyServes(): boolean {
     const { hasJoined, hasWorked, table } = this.#supervisor
     return !hasJoined && (hasWorked || table.settings.hasStablePort)
+  }
+
+  get rollout(): RolloutInfo | undefined {
+    return this.#supervisor.releases.progress
   }
 
   nameOf({ reports: { member }, place, state }: ReplicaMachine): string {
@@ -91,6 +95,7 @@ export class ReplicaViews {
         isNode: member !== undefined,
         state: STORED_STATES[state],
         ...(state === 'trial' && { isOnTrial: true }),
+        release: replica.release?.info,
         pid: process?.pid,
         port: process?.port,
         startedAtMs: startedAtMsOf(replica),
@@ -100,19 +105,21 @@ export class ReplicaViews {
   }
 
   health(nowMs: number): ProgramHealth {
-    const { table, history, desire, restarts } = this.#supervisor
+    const { table, history, releases, desire, restarts } = this.#supervisor
+    const { failedRollback, mixed } = releases.judge(nowMs)
     const wanted = table.wanted.map(({ place, state, problem }) => ({
       place,
       isHealthy: state === 'ready',
       problem,
     }))
+    const outage = history.judge(wanted, nowMs)
     return {
       desired: desire === undefined ? 0 : sizeOf(desire),
       ready: table.ready.length,
       restarts,
       failures: history.failures,
       lastFailure: history.lastFailure?.slice(0, MAX_PROBLEM_CHARS),
-      problem: history.judge(wanted, nowMs)?.slice(0, MAX_PROBLEM_CHARS),
+      problem: (failedRollback ?? outage ?? mixed)?.slice(0, MAX_PROBLEM_CHARS),
     }
   }
 

@@ -1,5 +1,6 @@
 import { deferred, MachineRunner, TypedEmitter, uuid, type Deferred } from '@conclave/core'
 import type { CopyInfo } from '../base/members/agent-record.ts'
+import type { RestartAnswer } from '../operations/fleet/restart-request.ts'
 import type { AgentEvents } from './agent-events.ts'
 import { isCommand } from './process/node-process.ts'
 import { ReplicaProcess, type ProcessContext } from './process/replica-process.ts'
@@ -20,6 +21,8 @@ const MAX_HAND_OVER_MS = 1_000
 export interface ReplicasOptions extends ProcessContext {
   readonly stablePort: () => StablePort | undefined
   readonly endSessions: (sessions: ReplicaSessions) => Promise<boolean>
+  /** See `Restarts.takeTurn`. */
+  readonly takeTurn: (release: AbortSignal) => Promise<void>
   readonly onChange: () => void
 }
 
@@ -28,7 +31,10 @@ export class Replicas {
   readonly events = new TypedEmitter<AgentEvents>()
   readonly views: ReplicaViews
   readonly table: ReplicaTable
+  /** Gets this host's result of each restart. */
+  onAnswer: (answer: RestartAnswer) => void = () => {}
   readonly #options: ReplicasOptions
+  readonly #releases: SupervisorMachine['releases']
   readonly #runner: MachineRunner<SupervisorEvent, SupervisorEffect>
   readonly #processes = new Map<ReplicaMachine, ReplicaProcess>()
   readonly #closedSessions = new WeakSet<ReplicaMachine>()
@@ -36,16 +42,27 @@ export class Replicas {
   readonly #closed = deferred()
   /** Counts the port's openings, so that a late answer to an earlier `closePort` is ignored. */
   #openings = 0
+  #turn: AbortController | undefined
 
   constructor(options: ReplicasOptions) {
     const { random, clock } = options.platform
-    const { name, listen, failOpen = false, graceMs, overlap, maxMemoryBytes, healing } = options.options
+    const {
+      name,
+      listen,
+      failOpen = false,
+      rollback = false,
+      graceMs,
+      overlap,
+      maxMemoryBytes,
+      healing,
+    } = options.options
     const supervisor = new SupervisorMachine(
       {
         isCommand: isCommand(options.options),
         hasStablePort: listen !== undefined,
         maxReplicas: options.ports.count,
         failOpen,
+        rollback,
         graceMs,
         overlap,
         maxMemoryBytes,
@@ -55,6 +72,7 @@ export class Replicas {
     )
     this.#options = options
     this.table = supervisor.table
+    this.#releases = supervisor.releases
     this.views = new ReplicaViews(supervisor, `${name ?? 'copy'}-${uuid(random).slice(0, 6)}-`)
     this.#runner = new MachineRunner(supervisor, clock, {
       run: effect => this.#run(effect),
@@ -84,15 +102,22 @@ export class Replicas {
       if (replica.endpoint?.port === event.port) this.tell(replica, event)
   }
 
-  /** Resolves with the reason of a failure. A restart that `close` interrupts has none. */
+  /** Remembers the release on disk as rejected, until a restart commits it. */
+  distrustDisk(): void {
+    const { files } = this.#options
+    const { pinned } = this.#releases
+    if (pinned !== undefined) files.remember(pinned, files.onDisk())
+  }
+
+  /** Restarts this host alone. Resolves with the reason of a failure. A restart that `close` interrupts has none. */
   async restart(trialMs: number, signal: AbortSignal | undefined): Promise<string | undefined> {
     signal?.throwIfAborted()
     const id = uuid(this.#options.platform.random)
     const finished = deferred<string | undefined>()
-    const cancel = (): void => this.step({ type: 'cancel', id })
+    const cancel = (): void => this.step({ type: 'outcome', id, isCommitted: false })
     this.#restarts.set(id, finished)
     signal?.addEventListener('abort', cancel)
-    this.step({ type: 'restart', id, trialMs })
+    this.step({ type: 'restart', id, trialMs, awaitsCommit: false, isCanary: true })
     const failure = await Promise.race([finished.promise, this.#closed.promise.then(() => undefined)])
     signal?.removeEventListener('abort', cancel)
     this.#restarts.delete(id)
@@ -109,7 +134,7 @@ export class Replicas {
 
   #run(effect: SupervisorEffect): void {
     if ('replica' in effect) return this.#runFor(effect)
-    const { logger, stablePort, onChange } = this.#options
+    const { logger, files, stablePort, onChange } = this.#options
     switch (effect.type) {
       case 'route':
         return stablePort()?.route(effect.endpoints)
@@ -132,7 +157,21 @@ export class Replicas {
         logger.log('warn', `the last healthy copy stays ${what}`, { reason: effect.failure })
         return onChange()
       }
-      case 'finished':
+      case 'askTurn':
+        return void this.#takeTurn()
+      case 'endTurn':
+        return this.#turn?.abort()
+      case 'resolve':
+        return this.step({ type: 'resolved', ...files.resolve() })
+      case 'remember':
+        return files.remember(effect.good, effect.rejected)
+      case 'answer':
+        this.onAnswer({ id: effect.id, problem: effect.failure, warnings: effect.warnings })
+        return onChange()
+      case 'settled':
+        if (effect.failure !== undefined)
+          logger.log('warn', 'a restart has failed', { error: effect.failure })
+        for (const warning of effect.warnings) logger.log('warn', warning)
         this.#restarts.get(effect.id)?.resolve(effect.failure)
         return onChange()
       case 'closed':
@@ -149,7 +188,9 @@ export class Replicas {
       case 'probe':
         return void process.probe()
       case 'verdict':
-        return process.publish(effect.verdict)
+        return process.publish({ type: 'verdict', verdict: effect.verdict })
+      case 'handOver':
+        return process.publish({ type: 'handOver', election: effect.election, to: effect.to })
       case 'drain':
         process.endWatch()
         return void this.#drain(replica, effect.port)
@@ -175,6 +216,12 @@ export class Replicas {
     if (openings === this.#openings) this.step({ type: 'portClosed' })
   }
 
+  async #takeTurn(): Promise<void> {
+    const { signal } = (this.#turn = new AbortController())
+    await this.#options.takeTurn(signal)
+    if (!signal.aborted) this.step({ type: 'turn' })
+  }
+
   async #drain(replica: ReplicaMachine, port: number): Promise<void> {
     await this.#options.stablePort()?.drain(port)
     this.tell(replica, { type: 'drained' })
@@ -182,7 +229,12 @@ export class Replicas {
 
   async #launch(replica: ReplicaMachine): Promise<void> {
     const { logger, endSessions, platform } = this.#options
-    const process = new ReplicaProcess(replica, this.#options, event => this.tell(replica, event))
+    const process = new ReplicaProcess(
+      replica,
+      this.#options,
+      event => this.tell(replica, event),
+      onDisk => this.step({ type: 'located', id: replica.id, onDisk }),
+    )
     this.#processes.set(replica, process)
     const { exit, hasSurvivors } = await process.run()
     if (hasSurvivors)

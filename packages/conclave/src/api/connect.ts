@@ -1,3 +1,4 @@
+import { join } from 'node:path'
 import * as client from '@conclave/client'
 import type { ConnectOptions, ConnectTarget } from '@conclave/client'
 import * as cluster from '@conclave/cluster'
@@ -9,7 +10,7 @@ import {
   type LevelLogger,
   type Logger,
 } from '@conclave/core'
-import { defaultDataFolder, defaultStoreOf, EmbeddedEngine } from '@conclave/launcher'
+import { defaultDataFolder, defaultStoreOf, EmbeddedEngine, userDataFolder } from '@conclave/launcher'
 import { builtModule } from '../built-module.ts'
 import { cron as parseCron } from './cron.ts'
 import { existingTaskModule, threadImportsFor } from './modules/thread-imports.ts'
@@ -185,6 +186,11 @@ export async function startAgent(
     connect,
     env,
   })
+}
+
+/** The folder in which agents remember their releases. */
+export function agentStateFolder(): string {
+  return join(userDataFolder(), '.agents')
 }
 
 /** The same options, whose `logger` may also be a logger of pino. */

@@ -36,6 +36,8 @@ export {
   type ClusterStatus,
   type CommandAgentOptions,
   type CopyInfo,
+  type ReleaseInfo,
+  type RolloutInfo,
   type ConnectionOptions,
   CorruptJobError,
   CorruptQueueError,

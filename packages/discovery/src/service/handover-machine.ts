@@ -5,7 +5,7 @@
 /** What the checks of a replica say. @internal */
 export type Readiness =
   | { readonly state: 'ready' }
-  /** Its checks pass, but it is on trial. It keeps a lead that it has, and takes none from a ready candidate. */
+  /** Its checks pass, but it is on trial. It keeps a lead that it has, and takes one from a ready candidate only in a leader trial. */
   | { readonly state: 'trial' }
   /** Its last check has passed, but it needs more successes. It counts as unready, but does not hand over before another failure. */
   | { readonly state: 'recovering' }
@@ -39,6 +39,13 @@ export class HandoverMachine {
   /** For each candidate, since when it has been ready while this replica has not. */
   #betterSinceMs = new Map<string, number>()
 
+  readonly #wasNamed: boolean
+
+  /** `wasNamed`: the last leader has handed over to this replica. */
+  constructor(wasNamed = false) {
+    this.#wasNamed = wasNamed
+  }
+
   step(event: HandoverEvent): HandoverEffect[] {
     switch (this.#phase) {
       case 'elected':
@@ -53,7 +60,8 @@ export class HandoverMachine {
   }
 
   #onElected(event: HandoverEvent): HandoverEffect[] {
-    if (event.readiness.state !== 'ready') {
+    const { state } = event.readiness
+    if (state !== 'ready' && !(state === 'trial' && this.#wasNamed)) {
       if (event.readyCandidates === undefined) return []
       if (event.readyCandidates.length > 0) return this.#end(event)
     }

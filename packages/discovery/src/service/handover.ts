@@ -1,6 +1,6 @@
 import type { ZooKeeper } from '@conclave/client'
 import { deferred, type Timer } from '@conclave/core'
-import type { Leadership } from '@conclave/recipes'
+import { wasNamed, type Leadership } from '@conclave/recipes'
 import { HandoverMachine, type HandoverEffect, type HandoverEvent } from './handover-machine.ts'
 import type { OwnReadiness } from './own-readiness.ts'
 import { ReadyCandidates, type ServicePaths } from './ready-candidates.ts'
@@ -30,7 +30,7 @@ export async function serveUntilHandover(
   const { leadership } = term
   if (!leadership.isHeld()) return
   const { clock } = zk.platform
-  const machine = new HandoverMachine()
+  const machine = new HandoverMachine(wasNamed(leadership.path))
   const candidates = new ReadyCandidates(zk, leadership.path)
   const successor = deferred<string | undefined>()
   const watching = new AbortController()
@@ -96,6 +96,6 @@ export async function serveUntilHandover(
 }
 
 /** If the candidate has gone, the next in line wins, and passes the lead on unless it is ready. */
-async function handOver(leadership: Leadership, to: string): Promise<void> {
-  await leadership.handOver(to, { timeoutMs: HAND_OVER_TIMEOUT_MS }).catch(() => {})
+export function handOver(leadership: Leadership, to: string): Promise<boolean> {
+  return leadership.handOver(to, { timeoutMs: HAND_OVER_TIMEOUT_MS }).catch(() => false)
 }

@@ -1,10 +1,11 @@
 import { shutdownOf, type ZooKeeper } from '@conclave/client'
 import { ClosedError, orAborted, sleep, UsageError, type Timer } from '@conclave/core'
-import { ApplicationElection, type Leadership } from '@conclave/recipes'
+import type { Leadership } from '@conclave/recipes'
 import { NotLeaderError, ServiceUnavailableError } from '../errors.ts'
 import type { Address } from '../provider/service-request.ts'
+import { Campaign } from './campaign.ts'
 import { serveUntilHandover } from './handover.ts'
-import { encodeCandidate, senderOf } from './leader-address.ts'
+import { senderOf } from './leader-address.ts'
 import type { OwnReadiness } from './own-readiness.ts'
 import type { ServicePaths } from './ready-candidates.ts'
 import type { ServiceLeadOptions } from './service.ts'
@@ -73,8 +74,7 @@ export class ServiceLeader {
       drainTimeoutMs,
       stopping: stopping.signal,
     }
-    const serve = async (leadership: Leadership): Promise<void> => {
-      const term = new Term(this.#zk, this.#path, leadership)
+    const serve = async (term: Term): Promise<void> => {
       const serveTerm = (): Promise<void> => this.#serveTerm(term, work)
       this.#elected = term
       try {
@@ -84,7 +84,8 @@ export class ServiceLeader {
       }
       if (draining !== undefined) resign.abort()
     }
-    const leading = this.#campaign(address, preferReady ? readiness : undefined, serve, resign.signal)
+    const campaign = { address, readiness: preferReady ? readiness : undefined, drainTimeoutMs, serve }
+    const leading = new Campaign(this.#zk, this.#path, campaign).run(resign.signal)
     const forget = shutdown.add('leave', async () => {
       stop('closed')
       await leading.catch(() => {})
@@ -132,39 +133,6 @@ export class ServiceLeader {
       await term.serve(work)
     } finally {
       if (this.#term === term) this.#term = undefined
-    }
-  }
-
-  /**
-   * Campaigns until `signal` aborts. With `readiness`, a waiting candidate queues again whenever it becomes ready or unready.
-   * That publishes its new data, and wakes the leader, which watches the line.
-   */
-  async #campaign(
-    address: Address,
-    readiness: OwnReadiness | undefined,
-    serve: (leadership: Leadership) => Promise<void>,
-    signal: AbortSignal,
-  ): Promise<void> {
-    const isReady = (): boolean => readiness === undefined || readiness.current.state === 'ready'
-    let wasReady = isReady()
-    const data = (): string => {
-      wasReady = isReady()
-      return encodeCandidate(address, wasReady)
-    }
-    const election = new ApplicationElection(this.#zk, this.#path, { data })
-    let entry: AbortController | undefined
-    const withdraw = (): void => entry?.abort()
-    const offReadiness = readiness?.onChange(() => {
-      if (this.#elected === undefined && isReady() !== wasReady) withdraw()
-    })
-    signal.addEventListener('abort', withdraw)
-    try {
-      do {
-        entry = new AbortController()
-        await election.lead(serve, { signal: entry.signal, drainTimeoutMs: 0 })
-      } while (entry.signal.aborted && !signal.aborted)
-    } finally {
-      offReadiness?.()
     }
   }
 }

@@ -40,6 +40,8 @@ export interface NodeExit {
 export interface NodeProcessOptions {
   readonly clock: Clock
   readonly folder: WorkingFolder
+  /** Default: the working folder by its name. */
+  readonly cwd: string | undefined
   readonly variables: NodeJS.ProcessEnv
   /** Marks each line of output. Without a label, the replica inherits the agent's file descriptors. */
   readonly label: string | undefined
@@ -127,9 +129,8 @@ export class NodeProcess {
 
 function startFamily(
   program: NodeProgram | NodeCommand,
-  { folder, variables, label }: NodeProcessOptions,
+  { folder, cwd = folder.forChild(), variables, label }: NodeProcessOptions,
 ): ProcessFamily {
-  const cwd = folder.forChild()
   const pipe = label === undefined ? undefined : 'pipe'
   // Python would hold back its output to a pipe.
   const inherited = { ...(pipe && { PYTHONUNBUFFERED: '1' }), ...process.env, ...variables, ...program.env }

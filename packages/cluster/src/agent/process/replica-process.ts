@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import {
   acceptAgentLinks,
   AGENT_LINK_VARIABLE,
@@ -5,19 +6,20 @@ import {
   ALIVE_MS,
   deferred,
   type AgentLinks,
-  type AgentVerdict,
   type Logger,
   type Platform,
   type ProcessFamily,
   type Timer,
-  type WorkingFolder,
 } from '@conclave/core'
 import { HealthMonitor } from '@conclave/discovery'
 import type { AgentMessage } from '../agent-messages.ts'
 import type { AgentOptions, CommandAgentOptions } from '../agent-options.ts'
+import type { Release } from '../supervisor/release.ts'
 import type { ReplicaEvent, ReplicaMachine } from '../supervisor/replica-machine.ts'
 import { CHANNEL, type Sender } from '../supervisor/replica-reports.ts'
 import { isCommand, NodeProcess } from './node-process.ts'
+import { AnswerProbe } from './answer-probe.ts'
+import type { ReleaseFiles } from './release-files.ts'
 import type { ReplicaPorts } from './replica-ports.ts'
 import { ReplicaSessions } from './replica-sessions.ts'
 
@@ -27,7 +29,7 @@ export interface ProcessContext {
   readonly cluster: string
   readonly platform: Platform
   readonly logger: Logger
-  readonly folder: WorkingFolder
+  readonly files: ReleaseFiles
   readonly ports: ReplicaPorts
   readonly findListener: (port: number) => Promise<string | undefined>
 }
@@ -39,9 +41,11 @@ const LAST_MESSAGES_MS = 100
 export class ReplicaProcess {
   readonly sessions = new ReplicaSessions()
   readonly startedAtMs: number
-  readonly #replica: Pick<ReplicaMachine, 'place' | 'wasUp'>
+  readonly #replica: Pick<ReplicaMachine, 'place' | 'wasUp' | 'release' | 'isInstalled'>
   readonly #context: ProcessContext
   readonly #emit: (event: ReplicaEvent) => void
+  readonly #onLocated: (onDisk: Release) => void
+  readonly #answers = new AnswerProbe()
   readonly #spawned = deferred()
   #port: number | undefined
   #links: AgentLinks | undefined
@@ -50,7 +54,13 @@ export class ReplicaProcess {
   #poll: Timer | undefined
   #isEnding = false
 
-  constructor(replica: ReplicaMachine, context: ProcessContext, emit: (event: ReplicaEvent) => void) {
+  constructor(
+    replica: ReplicaMachine,
+    context: ProcessContext,
+    emit: (event: ReplicaEvent) => void,
+    onLocated: (onDisk: Release) => void,
+  ) {
+    this.#onLocated = onLocated
     this.startedAtMs = context.platform.clock.wallMs()
     this.#replica = replica
     this.#context = context
@@ -102,11 +112,18 @@ export class ReplicaProcess {
   }
 
   async probe(): Promise<void> {
-    this.#emit({ type: 'probed', host: await this.#context.findListener(this.#port!) })
+    const { findListener, options } = this.#context
+    const host = await findListener(this.#port!)
+    // Gunicorn listens before it loads the application, so only a response shows that the release works.
+    const mustAnswer =
+      options.rollback === true && options.listen !== undefined && this.#monitor === undefined
+    const isMute =
+      mustAnswer && !this.#replica.wasUp && host !== undefined && !this.#answers.poll(host, this.#port!)
+    this.#emit({ type: 'probed', host: isMute ? undefined : host, isMute })
   }
 
-  publish(verdict: AgentVerdict): void {
-    this.#links?.publish(verdict)
+  publish(notice: Parameters<AgentLinks['publish']>[0]): void {
+    this.#links?.publish(notice)
   }
 
   askToEnd(graceMs: number): void {
@@ -128,16 +145,21 @@ export class ReplicaProcess {
     this.#isEnding = true
     this.#poll?.cancel()
     this.#monitor?.close()
+    this.#answers.close()
   }
 
   #spawn(links: AgentLinks): NodeProcess {
-    const { options, cluster, platform, folder } = this.#context
+    const { options, cluster, platform, files } = this.#context
     const { connect, sessionTimeoutMs, name } = options
-    const { place } = this.#replica
+    const { place, release } = this.#replica
+    const cwd = this.#pinnedFolder()
     return new NodeProcess(options, {
       clock: platform.clock,
-      folder,
+      folder: files.folder,
+      cwd,
       variables: {
+        ...release?.variables,
+        ...(cwd !== undefined && { PWD: cwd }),
         ...(typeof connect === 'string' && { CONCLAVE_CONNECT: connect }),
         ...(sessionTimeoutMs !== undefined && { CONCLAVE_SESSION_TIMEOUT: `${sessionTimeoutMs}ms` }),
         CONCLAVE_CLUSTER: cluster,
@@ -152,6 +174,21 @@ export class ReplicaProcess {
       askByLink: () => links.askToEnd(),
       onMessage: message => this.#onMessage(message, this),
     })
+  }
+
+  /** Returns `undefined` for the files on disk. Throws if the folder of a successor's release is gone. */
+  #pinnedFolder(): string | undefined {
+    const { files, logger } = this.#context
+    const { release, isInstalled } = this.#replica
+    if (release !== undefined) {
+      if (existsSync(release.path)) return release.path
+      if (!isInstalled) throw new Error(`the folder ${release.path} of its release is gone`)
+      logger.log('warn', 'the folder of the pinned release is gone, so the agent starts the files on disk', {
+        folder: release.path,
+      })
+    }
+    this.#onLocated(files.onDisk())
+    return undefined
   }
 
   #watch(): void {

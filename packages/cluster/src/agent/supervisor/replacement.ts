@@ -1,6 +1,8 @@
 // The replacement of one replica. With an overlap, the successor starts beside the old replica, and takes its place only after
 // its trial. Without an overlap, the healer stops the old replica first, and the trial follows in the same place.
 
+import { LeaderTrial, type HandOverEffect } from './leader-trial.ts'
+import type { Release } from './release.ts'
 import { Stage } from './readiness.ts'
 import type { ReplicaMachine } from './replica-machine.ts'
 import type { LaunchOptions, ReplicaTable } from './replica-table.ts'
@@ -11,19 +13,26 @@ export type ReplacementEffect =
   | ({ readonly type: 'launchBeside'; readonly place: number } & LaunchOptions)
   /** The healer stops the replica of this place, and then starts another. */
   | { readonly type: 'relaunch'; readonly place: number }
+  /** Asks for the fleet's lock. `ReplicaTable.hasTurn` answers. */
+  | { readonly type: 'askTurn' }
+  | HandOverEffect
   | { readonly type: 'promote'; readonly replica: ReplicaMachine }
   | { readonly type: 'stop'; readonly replica: ReplicaMachine; readonly problem?: string | undefined }
 
 export interface ReplacementPlan {
   /** `check` and `memory` are repairs. They end without a successor if the program allows no overlap. */
-  readonly cause: 'restart' | 'check' | 'memory'
+  readonly cause: 'restart' | 'converge' | 'check' | 'memory'
   readonly trialMs: number
+  /** Default: the release that the healer would start. */
+  readonly release?: Release | undefined
+  /** See `Rollout.takesTurns`. */
+  readonly takesTurns?: boolean | undefined
   /** Why the old replica must go. Its stop then counts as a failure. */
   readonly problem?: string | undefined
 }
 
 type Phase =
-  | { readonly name: 'new' | 'probing' | 'done' }
+  | { readonly name: 'new' | 'probing' | 'awaitingTurn' | 'done' }
   | { readonly name: 'launching'; readonly isBeside: boolean }
   | {
       readonly name: 'trial'
@@ -33,6 +42,7 @@ type Phase =
       wasUp: boolean
       /** Set once the successor has been fit. */
       endsAtMs?: number | undefined
+      leaderTrial?: LeaderTrial | undefined
     }
   | { readonly name: 'retiring'; readonly surplus: ReplicaMachine }
 
@@ -44,6 +54,8 @@ export class Replacement {
   next: ReplicaMachine | undefined
   /** Set as soon as the successor has failed. It may still be shutting down. */
   failure: string | undefined
+  /** Why the successor had no leader trial. */
+  warning: string | undefined
   wakeAtMs: number | undefined
   readonly #table: ReplicaTable
   readonly #plan: ReplacementPlan
@@ -66,6 +78,15 @@ export class Replacement {
     return this.#phase.name === 'done'
   }
 
+  get #isRepair(): boolean {
+    return this.#plan.cause === 'check' || this.#plan.cause === 'memory'
+  }
+
+  /** Whether the healer's next launch in this place is the successor. */
+  awaitsLaunchAt(place: number): boolean {
+    return this.#phase.name === 'launching' && !this.#phase.isBeside && place === this.#old.place
+  }
+
   onProbed(replica: ReplicaMachine, listens: boolean): void {
     if (replica === this.#old && this.#phase.name === 'probing') this.#listens = listens
   }
@@ -80,6 +101,8 @@ export class Replacement {
         return this.#old.isUp ? [{ type: 'probe', replica: this.#old }] : []
       case 'probing':
         return this.#old.isUp && this.#listens === undefined ? undefined : this.#launch()
+      case 'awaitingTurn':
+        return this.#old.isUp && !this.#table.hasTurn ? undefined : this.#launch()
       case 'launching':
         return this.#beginTrial(phase.isBeside, nowMs)
       case 'trial':
@@ -101,18 +124,22 @@ export class Replacement {
   #launch(): readonly ReplacementEffect[] {
     const table = this.#table
     const { place, isUp } = this.#old
-    const { cause } = this.#plan
+    const { cause, release, takesTurns } = this.#plan
     const present = table.wantedAt(place)
     // A replica may fail its check because it has stopped listening. Its successor still needs no fixed port.
     const listens = this.#listens === true || (cause === 'check' && this.#old.endpoint !== undefined)
-    if (present === undefined) return this.#finish()
+    if (present === undefined || (cause === 'converge' && present.release === release)) return this.#finish()
     if (isUp && table.hasSparePort && (table.settings.overlap ?? listens)) {
       this.#phase = { name: 'launching', isBeside: true }
       const atLeast = listens ? Stage.listens : Stage.runs
-      return [{ type: 'launchBeside', place, atLeast, mayHang: cause === 'check' }]
+      return [{ type: 'launchBeside', place, release, atLeast, mayHang: cause === 'check' }]
     }
-    if (cause !== 'restart') return this.#finish()
+    if (this.#isRepair) return this.#finish()
     this.#old = present
+    if (takesTurns === true && present.isUp && !table.hasTurn) {
+      this.#phase = { name: 'awaitingTurn' }
+      return [{ type: 'askTurn' }]
+    }
     this.#neededReadiness = this.#needsReadiness()
     this.#phase = { name: 'launching', isBeside: false }
     return [{ type: 'relaunch', place }]
@@ -132,12 +159,15 @@ export class Replacement {
     const present = this.#table.wantedAt(next.place)
     if (present === undefined) return this.abort()
     // A repair serves no purpose once the old replica has recovered or ended.
-    if (this.#plan.cause !== 'restart' && !this.#old.isUp) return this.abort()
+    if (this.#isRepair && !this.#old.isUp) return this.abort()
     if (this.#plan.cause === 'check' && this.#old.state === 'ready') return this.abort()
-    if (next.ending !== undefined) return this.#fail(next.problem ?? 'it was stopped')
+    if (next.ending !== undefined) return this.#fail(failureOf(next) ?? 'it was stopped')
     // A node joins before its own checks pass.
     const failure = trial.endsAtMs === undefined ? undefined : failureOf(next)
     if (failure !== undefined) return this.#fail(failure)
+    // A short leadership must not pass unseen, so the leader trial sees every change.
+    const handOvers = trial.leaderTrial?.advance(nowMs) ?? []
+    if (handOvers.length > 0) return handOvers
     if (next.wasUp && !trial.wasUp) Object.assign(trial, { wasUp: true, deadlineMs: undefined })
     const obstacle = this.#obstacleOf(next)
     if (obstacle !== undefined) {
@@ -152,6 +182,22 @@ export class Replacement {
       return undefined
     }
     if (next.isInstalled) return this.#finish()
+    if (
+      trial.leaderTrial === undefined &&
+      this.#plan.cause === 'restart' &&
+      present.reports.leads.length > 0
+    ) {
+      trial.leaderTrial = new LeaderTrial(
+        present,
+        next,
+        { trialMs: this.#plan.trialMs, timeoutMs: this.#timeoutMs },
+        nowMs,
+      )
+      return []
+    }
+    this.wakeAtMs = trial.leaderTrial?.wakeAtMs
+    if (this.wakeAtMs !== undefined) return undefined
+    this.warning = trial.leaderTrial?.warning
     return [{ type: 'promote', replica: next }, ...this.#retire(present, this.#plan.problem)]
   }
 
@@ -196,5 +242,6 @@ export class Replacement {
 
 /** Returns why a successor that was fit counts as failed. A single failed check is no failure. */
 export function failureOf(replica: ReplicaMachine): string | undefined {
-  return replica.ending !== undefined || replica.isFailing ? replica.problem : replica.reports.nodeProblem
+  const { ending, isFailing, problem, reports } = replica
+  return reports.leadFailure ?? (ending !== undefined || isFailing ? problem : reports.nodeProblem)
 }

@@ -12,6 +12,7 @@ import {
 import type { NodeExit } from '../process/node-process.ts'
 import { FreezeWatch } from './freeze-watch.ts'
 import { Stage, whyNotUp, type StartTimeout } from './readiness.ts'
+import type { Release } from './release.ts'
 import { CHANNEL, ReplicaReports, type Sender } from './replica-reports.ts'
 import type { SupervisorSettings } from './settings.ts'
 
@@ -33,8 +34,8 @@ export type ReplicaEvent =
   | { readonly type: 'senderEnded'; readonly sender: Sender }
   /** The agent's check has run. `isHealthy` applies the check's thresholds, and `problem` is the latest result alone. */
   | { readonly type: 'checked'; readonly isHealthy: boolean; readonly problem: string | undefined }
-  /** Answers `probe`. `host` is the address on which the replica listens. */
-  | { readonly type: 'probed'; readonly host: string | undefined }
+  /** Answers `probe`. `host` is the address on which the replica listens. `isMute`: it listens, but owes a response. */
+  | { readonly type: 'probed'; readonly host: string | undefined; readonly isMute?: boolean }
   /** Comes every `ALIVE_MS`. `isStopped`: a signal has stopped one of the processes. */
   | { readonly type: 'polled'; readonly isStopped: boolean }
   | { readonly type: 'measured'; readonly memoryBytes: number }
@@ -43,6 +44,8 @@ export type ReplicaEvent =
   | { readonly type: 'crowded'; readonly isCrowded: boolean }
   /** The replica takes its place. */
   | { readonly type: 'installed' }
+  /** The agent asks the replica to give up its lead in a leader trial. */
+  | { readonly type: 'handingOver'; readonly election: string }
   /** Failed checks count from zero again. */
   | { readonly type: 'forgiven' }
   /** With a `problem`, the stop counts as a failure. */
@@ -92,6 +95,8 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
   readonly id: number
   readonly place: number
   readonly reports = new ReplicaReports()
+  /** A pinned release is set at the launch. The files on disk are identified when the process starts. */
+  release: Release | undefined
   /** Set once the process runs. */
   process: Omit<Extract<ReplicaEvent, { type: 'spawned' }>, 'type'> | undefined
   /** Where the replica has listened last. */
@@ -114,7 +119,10 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
   #health: { readonly isHealthy: boolean; readonly problem: string | undefined } | undefined
   #failedChecks = 0
   #hasSettled = false
+  #isMute = false
   #isCrowded = false
+  /** Some programs exit when they lose the lead, which is no failure after a handover. */
+  #hasHandedOver = false
   #isKilledOnPurpose = false
   #shown = { verdict: '', view: '' }
   #effects: ReplicaEffect[] = []
@@ -197,6 +205,7 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
       case 'checked':
         return this.#onChecked(event, nowMs)
       case 'probed':
+        this.#isMute = event.isMute === true
         return this.#onProbed(event.host, nowMs)
       case 'polled':
         return this.#onPolled(event.isStopped)
@@ -212,6 +221,10 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
         return
       case 'installed':
         this.isInstalled = true
+        return
+      case 'handingOver':
+        this.#hasHandedOver = true
+        this.reports.failedHandOvers.delete(event.election)
         return
       case 'forgiven':
         this.#failedChecks = 0
@@ -252,6 +265,9 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
         return
       case 'opened':
         return this.#reach(Stage.connected)
+      case 'leading':
+        if (report.isLeading) this.#hasHandedOver = false
+        return
       case 'registered':
         return this.#reach(Stage.announced)
       case 'role':
@@ -329,7 +345,7 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
   #onProbed(host: string | undefined, nowMs: number): void {
     if (this.ending !== undefined) return
     if (host !== undefined) {
-      this.endpoint = { host, port: this.process!.port }
+      if (host !== this.endpoint?.host) this.endpoint = { host, port: this.process!.port }
       this.#doubts.delete('refused')
     }
     if (this.#doubts.has('refused')) this.#timers.set('refusal', nowMs + REFUSED_PROBE_INTERVAL_MS)
@@ -369,6 +385,7 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
   }
 
   #whyNotUp(): string | undefined {
+    if (this.#isMute) return 'it listens, but does not answer HEAD /'
     if (this.#lacksEndpoint) return `it does not listen on port ${this.process!.port}, which it got in PORT`
     return whyNotUp({
       stage: this.stage,
@@ -400,6 +417,8 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
   }
 
   #onExit(exit: NodeExit): void {
+    if (this.ending === undefined && this.#hasHandedOver)
+      return this.#end({ problem: undefined, isDismissed: true, exit })
     const { ending } = this
     // A shell reports SIGTERM as exit code 143.
     const isOrderly =

@@ -1,4 +1,4 @@
-import type { InstanceReport, ReplicaReport } from '@conclave/core'
+import type { CandidateReport, InstanceReport, ReplicaReport } from '@conclave/core'
 
 /** Identifies one thread of a replica. */
 export type Sender = unknown
@@ -9,6 +9,13 @@ export const CHANNEL: Sender = 'channel'
 /** A program may open and close nodes for ever, so the agent lists only the newest. */
 const MAX_NODES = 64
 
+interface Thread {
+  /** The paths of the elections that it leads. */
+  readonly elections: Set<string>
+  readonly candidacies: Map<string, CandidateReport>
+  readonly instances: Map<string, InstanceReport>
+}
+
 /** What the threads of a replica have said about their nodes, elections and service instances. */
 export class ReplicaReports {
   /** Set once the replica is a member of a cluster. */
@@ -17,9 +24,13 @@ export class ReplicaReports {
   nodeIds: readonly string[] = []
   /** Why the node fails its own checks. */
   nodeProblem: string | undefined
+  /** Set once the `lead` of a service has rejected. */
+  leadFailure: string | undefined
+  /** The elections that the replica was asked to hand over, but could not. */
+  readonly failedHandOvers = new Set<string>()
   /** The thread whose node speaks for the replica. */
   #joiner: Sender
-  readonly #threads = new Map<Sender, { elections: Set<string>; instances: Map<string, InstanceReport> }>()
+  readonly #threads = new Map<Sender, Thread>()
 
   /** The paths of the user's elections that the replica leads. */
   get leads(): readonly string[] {
@@ -33,6 +44,13 @@ export class ReplicaReports {
   /** Whether a node has begun to join a cluster. It may be a member already. */
   get hasJoiner(): boolean {
     return this.#joiner !== undefined
+  }
+
+  /** Returns `undefined` unless the replica campaigns with the `lead` of a service, and can therefore hand over. */
+  candidacy(election: string): CandidateReport | undefined {
+    return [...this.#threads.values()]
+      .find(({ candidacies }) => candidacies.has(election))
+      ?.candidacies.get(election)
   }
 
   speaksForReplica(sender: Sender): boolean {
@@ -57,6 +75,17 @@ export class ReplicaReports {
         if (report.isLeading) this.#threadOf(sender).elections.add(report.election)
         else this.#threadOf(sender).elections.delete(report.election)
         return
+      case 'candidate':
+        this.#threadOf(sender).candidacies.set(report.election, report)
+        return
+      case 'resigned':
+        this.#threadOf(sender).candidacies.delete(report.election)
+        if (report.error !== undefined)
+          this.leadFailure = `its lead of ${report.election} has rejected with ${report.error}`
+        return
+      case 'handOverFailed':
+        this.failedHandOvers.add(report.election)
+        return
       case 'instance':
         if (report.state === 'left') this.#threadOf(sender).instances.delete(report.path)
         else this.#threadOf(sender).instances.set(report.path, report)
@@ -70,8 +99,12 @@ export class ReplicaReports {
     this.#threads.delete(sender)
   }
 
-  #threadOf(sender: Sender): { elections: Set<string>; instances: Map<string, InstanceReport> } {
-    const thread = this.#threads.get(sender) ?? { elections: new Set<string>(), instances: new Map() }
+  #threadOf(sender: Sender): Thread {
+    const thread = this.#threads.get(sender) ?? {
+      elections: new Set(),
+      candidacies: new Map(),
+      instances: new Map(),
+    }
     this.#threads.set(sender, thread)
     return thread
   }

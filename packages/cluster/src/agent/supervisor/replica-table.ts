@@ -1,4 +1,5 @@
 import { commonStage, sharedStage, Stage, StartTimeout } from './readiness.ts'
+import type { Release } from './release.ts'
 import { ReplicaMachine } from './replica-machine.ts'
 import type { SupervisorSettings } from './settings.ts'
 
@@ -28,6 +29,7 @@ export function sizeOf({ count, vacant }: Desire): number {
 }
 
 export interface LaunchOptions {
+  readonly release?: Release | undefined
   /** How far the replica must get, whatever the others have done. */
   readonly atLeast?: Stage | undefined
   /** A slow start is expected, so exceeding the start timeout does not raise it. */
@@ -41,20 +43,20 @@ export class ReplicaTable {
   /** Each replica by id, from its launch until its sessions have ended. */
   readonly running = new Map<number, ReplicaMachine>()
   readonly places = new Map<number, Place>()
+  /** The places in their order. */
+  sorted: readonly Place[] = []
   /** The places that have a replica now. They can exceed the agent's share while a surplus replica is still needed. */
   filled: Desire = { count: 0, vacant: [] }
   hasServers = false
   /** Whether another host has a ready replica of this program. */
   isReadyElsewhere = false
+  /** Whether this host holds the fleet's lock for stopping a replica. */
+  hasTurn = false
   #launches = 0
 
   constructor(settings: SupervisorSettings) {
     this.settings = settings
     this.startTimeout = new StartTimeout(settings.healing?.startTimeoutMs)
-  }
-
-  get sorted(): readonly Place[] {
-    return [...this.places.values()].sort((a, b) => a.replica.place - b.replica.place)
   }
 
   /** The present replica of each place that should have one. */
@@ -94,7 +96,7 @@ export class ReplicaTable {
   }
 
   /** Adds a replica that has no place yet. */
-  add(place: number, { atLeast = Stage.runs, mayHang = false }: LaunchOptions = {}): ReplicaMachine {
+  add(place: number, { release, atLeast = Stage.runs, mayHang = false }: LaunchOptions = {}): ReplicaMachine {
     const { settings, startTimeout } = this
     const { lastUp, expected } = this.places.get(place) ?? {}
     const common = expected ?? this.#commonStage()
@@ -106,6 +108,7 @@ export class ReplicaTable {
       expectedStage: () => Math.max(atLeast, learned, this.#sharedStage()) as Stage,
       hasServers: () => this.hasServers,
     })
+    replica.release = release
     this.running.set(replica.id, replica)
     return replica
   }
@@ -114,6 +117,7 @@ export class ReplicaTable {
   install(replica: ReplicaMachine): boolean {
     const { lastUp, expected, restarts = -1 } = this.places.get(replica.place) ?? {}
     this.places.set(replica.place, { replica, restarts: restarts + 1, lastUp, expected })
+    this.sorted = [...this.places.values()].sort((a, b) => a.replica.place - b.replica.place)
     return restarts >= 0
   }
 
@@ -131,6 +135,7 @@ export class ReplicaTable {
   prune(): void {
     for (const [index, { replica }] of this.places)
       if (index >= this.filled.count && !this.running.has(replica.id)) this.places.delete(index)
+    this.sorted = this.sorted.filter(({ replica }) => this.places.has(replica.place))
   }
 
   #commonStage(): Stage {

@@ -1,16 +1,28 @@
-// Replaces running replicas: all of them in a restart, and single ones in a repair. Only one replacement runs at a time. If two
+// Replaces running replicas: all of them in a rollout, and single ones in a repair. Only one replacement runs at a time. If two
 // replaced the same replica, the slower would stop the successor without an overlap.
 
 import { assert, type Machine } from '@conclave/core'
+import type { Release } from './release.ts'
 import { Repairs, type Repair } from './repairs.ts'
 import { failureOf, Replacement, type ReplacementEffect } from './replacement.ts'
 import type { ReplicaMachine } from './replica-machine.ts'
 import type { ReplicaTable } from './replica-table.ts'
 
+export interface Rollout {
+  /** `restart` replaces every replica, with a leader trial. `converge` replaces those that run another release. */
+  readonly kind: 'restart' | 'converge'
+  /** Default: the files on disk. */
+  readonly release?: Release | undefined
+  readonly trialMs: number
+  /** No caller orders the hosts, so this host asks for its turn before it stops a replica without an overlap. */
+  readonly takesTurns: boolean
+}
+
 export type RolloutEvent =
-  | { readonly type: 'restart'; readonly id: string; readonly trialMs: number }
-  /** Stops a restart. The remaining replicas keep running. */
-  | { readonly type: 'cancel'; readonly id: string }
+  /** The previous rollout must have finished. */
+  | { readonly type: 'rollOut'; readonly rollout: Rollout }
+  /** Stops the rollout. The remaining replicas keep running. */
+  | { readonly type: 'cancel' }
   /** The resident memory of replicas, by id. */
   | { readonly type: 'measured'; readonly memory: ReadonlyMap<number, number> }
   | { readonly type: 'probed'; readonly replica: ReplicaMachine; readonly listens: boolean }
@@ -22,16 +34,30 @@ export type RolloutEffect =
   | { readonly type: 'repairing'; readonly repair: Repair }
   /** The successor of a repair has failed, so the replica stays. */
   | { readonly type: 'spared'; readonly repair: Repair; readonly failure: string }
-  | { readonly type: 'finished'; readonly id: string; readonly failure: string | undefined }
+  /** Comes at once. `finished` follows when the failed successor has ended. */
+  | { readonly type: 'failed'; readonly failure: string }
+  | {
+      readonly type: 'finished'
+      readonly failure: string | undefined
+      readonly successors: readonly ReplicaMachine[]
+      readonly warnings: readonly string[]
+    }
 
-interface Restart {
-  readonly id: string
-  readonly trialMs: number
-  /** The places to replace. Set when the restart begins. */
-  remaining?: Set<number>
-  /** A version may also fail after its trial, so the restart keeps watching these replicas. */
+interface RunningRollout extends Rollout {
+  /** The places that it has dealt with, and those of a restart that were added after its beginning. */
+  readonly isDone: (place: number) => boolean
+  readonly visited: Set<number>
+  /** A version may also fail after its trial, so the rollout keeps watching these replicas. */
   readonly successors: ReplicaMachine[]
+  readonly warnings: string[]
   failure?: string | undefined
+}
+
+interface Current {
+  readonly replacement: Replacement
+  /** The replacement belongs to neither once a rollout has displaced its repair. */
+  readonly repair?: Repair
+  readonly rollout?: RunningRollout
 }
 
 /** Each step ends at its first effects, because they change the table. The supervisor sends `changed` until a step has none. */
@@ -40,33 +66,42 @@ export class RolloutMachine implements Machine<RolloutEvent, RolloutEffect> {
   readonly #table: ReplicaTable
   readonly #repairs: Repairs
   readonly #announced = new WeakSet<ReplicaMachine>()
-  /** The first restart runs, and the others wait for their turn. */
-  #restarts: Restart[] = []
-  #current: { readonly replacement: Replacement; readonly repair?: Repair } | undefined
+  #rollout: RunningRollout | undefined
+  #current: Current | undefined
 
   constructor(table: ReplicaTable) {
     this.#table = table
     this.#repairs = new Repairs(table)
   }
 
+  /** The release that the healer must start in this place, if the rollout has stopped its replica. */
+  releaseFor(place: number): Release | undefined {
+    const current = this.#current
+    return current?.replacement.awaitsLaunchAt(place) ? current.rollout?.release : undefined
+  }
+
   step(event: RolloutEvent & { readonly nowMs: number }): readonly RolloutEffect[] {
     const { nowMs } = event
-    let effects = this.#handle(event)
+    let effects: readonly RolloutEffect[] | undefined = this.#handle(event)
     while (effects?.length === 0) effects = this.#advance(nowMs)
     this.wakeAtMs =
       this.#current === undefined ? this.#repairs.wakeAtMs(nowMs) : this.#current.replacement.wakeAtMs
     return effects ?? []
   }
 
-  #handle(event: RolloutEvent): readonly RolloutEffect[] | undefined {
+  #handle(event: RolloutEvent): readonly RolloutEffect[] {
     const current = this.#current
     switch (event.type) {
-      case 'restart':
-        this.#restarts.push({ id: event.id, trialMs: event.trialMs, successors: [] })
-        // The restart replaces that replica too, and the successor of a repair may hang for as long as an outage lasts.
-        return current?.repair === undefined ? [] : this.#abandon(current.replacement)
+      case 'rollOut':
+        assert(this.#rollout === undefined, 'rollouts take turns')
+        this.#rollout = this.#begin(event.rollout)
+        if (current === undefined) return []
+        // The successor of a repair runs the old release, and may hang for as long as an outage lasts.
+        this.#current = { replacement: current.replacement }
+        return current.replacement.abort()
       case 'cancel':
-        return this.#cancel(event.id)
+        if (this.#rollout !== undefined) this.#rollout.failure ??= 'the rollout was cancelled'
+        return current?.rollout === undefined ? [] : current.replacement.abort()
       case 'measured':
         this.#repairs.onMeasured(event.memory)
         return []
@@ -78,17 +113,14 @@ export class RolloutMachine implements Machine<RolloutEvent, RolloutEffect> {
     }
   }
 
-  #abandon(replacement: Replacement): readonly RolloutEffect[] {
-    this.#current = { replacement }
-    return replacement.abort()
-  }
-
-  #cancel(id: string): readonly RolloutEffect[] {
-    const restart = this.#restarts.find(each => each.id === id)
-    if (restart === undefined) return []
-    restart.failure ??= 'the restart was cancelled'
-    if (restart.remaining === undefined) return this.#finish(restart)
-    return this.#current?.replacement.abort() ?? []
+  #begin(rollout: Rollout): RunningRollout {
+    const table = this.#table
+    const places = new Set(table.wanted.map(({ place }) => place))
+    const visited = new Set<number>()
+    const isDone = (place: number): boolean =>
+      visited.has(place) ||
+      (rollout.kind === 'restart' ? !places.has(place) : table.wantedAt(place)?.release === rollout.release)
+    return { ...rollout, isDone, visited, successors: [], warnings: [] }
   }
 
   /** Returns `undefined` if nothing can be done now. */
@@ -99,9 +131,14 @@ export class RolloutMachine implements Machine<RolloutEvent, RolloutEffect> {
       return [{ type: 'repairing', repair }]
     }
     if (repair?.needsOverlap === false) return [this.#stop(repair)]
-    const [restart] = this.#restarts
+    const rollout = this.#rollout
+    if (rollout !== undefined && rollout.failure === undefined) {
+      rollout.failure = this.#findFailure(rollout)
+      if (rollout.failure !== undefined)
+        return [...(this.#current?.replacement.abort() ?? []), { type: 'failed', failure: rollout.failure }]
+    }
     if (this.#current !== undefined) return this.#continue(this.#current, nowMs)
-    if (restart !== undefined) return this.#replaceNext(restart)
+    if (rollout !== undefined) return this.#replaceNext(rollout)
     if (repair === undefined) return undefined
     const { replica, cause, problem } = repair
     this.#current = {
@@ -111,46 +148,44 @@ export class RolloutMachine implements Machine<RolloutEvent, RolloutEffect> {
     return []
   }
 
-  #continue(
-    { replacement, repair }: { readonly replacement: Replacement; readonly repair?: Repair },
-    nowMs: number,
-  ): readonly RolloutEffect[] | undefined {
-    const restart = this.#restarts.find(({ remaining }) => remaining !== undefined)
-    if (restart !== undefined && restart.failure === undefined && this.#hasFailed(restart, replacement))
-      return replacement.abort()
+  #findFailure(rollout: RunningRollout): string | undefined {
+    const { next, failure } = this.#current?.rollout === rollout ? this.#current.replacement : {}
+    // A crash of the good release is the healer's business, and must not stop a rollback.
+    const earlier = rollout.kind === 'restart' ? firstFailure(rollout.successors) : undefined
+    return earlier ?? (failure && describeFailure(rollout.kind, next!, failure))
+  }
+
+  #continue({ replacement, repair, rollout }: Current, nowMs: number): readonly RolloutEffect[] | undefined {
     if (!replacement.isDone) return replacement.advance(nowMs)
     this.#current = undefined
-    if (replacement.next?.isInstalled) restart?.successors.push(replacement.next)
+    const { next, failure, warning } = replacement
+    if (rollout !== undefined) {
+      if (next?.isInstalled) rollout.successors.push(next)
+      if (warning !== undefined) rollout.warnings.push(warning)
+    }
     if (repair === undefined || !repair.replica.isUp) return []
-    const { next, failure } = replacement
     if (next === undefined && this.#repairs.mayStopFirst(repair)) return [this.#stop(repair)]
     this.#repairs.pause(nowMs)
     return failure === undefined ? [] : [{ type: 'spared', repair, failure }]
   }
 
-  #hasFailed(restart: Restart, current?: Replacement): boolean {
-    const describe = ({ place }: ReplicaMachine, failure: string | undefined): string | undefined =>
-      failure && `the restart has stopped, because the new copy ${place} has failed: ${failure}`
-    for (const replica of restart.successors) restart.failure ??= describe(replica, failureOf(replica))
-    if (current?.next !== undefined) restart.failure ??= describe(current.next, current.failure)
-    return restart.failure !== undefined
-  }
-
-  #replaceNext(restart: Restart): readonly RolloutEffect[] {
-    const { wanted } = this.#table
-    const remaining = (restart.remaining ??= new Set(wanted.map(({ place }) => place)))
-    // Leadership can move during the restart, so each step chooses again.
-    const [old] = wanted.filter(({ place }) => remaining.has(place)).sort((a, b) => rankOf(a) - rankOf(b))
-    if (this.#hasFailed(restart) || old === undefined) return this.#finish(restart)
-    remaining.delete(old.place)
-    const plan = { cause: 'restart', trialMs: restart.trialMs } as const
-    this.#current = { replacement: new Replacement(this.#table, old, plan) }
+  #replaceNext(rollout: RunningRollout): readonly RolloutEffect[] {
+    // Leadership can move during the rollout, so each step chooses again.
+    const [old] = this.#table.wanted
+      .filter(({ place }) => !rollout.isDone(place))
+      .sort((a, b) => rankOf(a) - rankOf(b))
+    if (rollout.failure !== undefined || old === undefined) {
+      const { failure, successors, warnings } = rollout
+      this.#rollout = undefined
+      return [{ type: 'finished', failure, successors, warnings }]
+    }
+    rollout.visited.add(old.place)
+    const { kind: cause, release, trialMs, takesTurns } = rollout
+    this.#current = {
+      replacement: new Replacement(this.#table, old, { cause, release, trialMs, takesTurns }),
+      rollout,
+    }
     return []
-  }
-
-  #finish(restart: Restart): readonly RolloutEffect[] {
-    this.#restarts = this.#restarts.filter(each => each !== restart)
-    return [{ type: 'finished', id: restart.id, failure: restart.failure }]
   }
 
   #stop({ replica, problem }: Repair): RolloutEffect {
@@ -162,21 +197,30 @@ export class RolloutMachine implements Machine<RolloutEvent, RolloutEffect> {
     const beside = [...this.#table.running.values()].filter(({ isInstalled }) => !isInstalled)
     assert(beside.length <= 1, 'at most one replica runs beside its predecessor')
     assert(
-      beside.every(replica => replica === this.#current?.replacement.next),
-      'a replica without a place belongs to the present replacement',
-    )
-    assert(
-      this.#restarts.slice(1).every(({ remaining }) => remaining === undefined),
-      'restarts take turns',
+      beside.length === 0 || this.#current !== undefined,
+      'a replica without a place belongs to a replacement',
     )
   }
 
   inspect(): unknown {
     return {
-      restarts: this.#restarts.map(({ id, remaining = [] }) => ({ id, remaining: [...remaining] })),
+      rollout: this.#rollout?.kind,
+      visited: [...(this.#rollout?.visited ?? [])],
       repair: this.#current?.repair?.cause,
     }
   }
+}
+
+/** Describes the first of these successors of a restart that has failed after its trial. */
+export function firstFailure(successors: readonly ReplicaMachine[]): string | undefined {
+  const failed = successors.find(replica => failureOf(replica) !== undefined)
+  return failed && describeFailure('restart', failed, failureOf(failed)!)
+}
+
+function describeFailure(kind: Rollout['kind'], { place }: ReplicaMachine, failure: string): string {
+  return kind === 'restart'
+    ? `the restart has stopped, because the new copy ${place} has failed: ${failure}`
+    : `replica ${place} has failed: ${failure}`
 }
 
 /**

@@ -7,6 +7,8 @@ export interface SupervisorSettings {
   readonly hasStablePort: boolean
   /** See `AgentSettings.failOpen`. */
   readonly failOpen: boolean
+  /** See `AgentSettings.rollback`. */
+  readonly rollback: boolean
   /** How many replicas can have a port at the same time. */
   readonly maxReplicas: number
   readonly graceMs?: number | undefined

@@ -1,11 +1,14 @@
 // All decisions of an agent about its replicas. Each replica has a `ReplicaMachine`, which knows its state. The `HealerMachine`
-// fills empty places, and the `RolloutMachine` replaces running replicas. This machine passes the effects of each to the others, and
-// derives the routes of the stable port. `Replicas` executes what remains. docs/architecture/supervisor.md explains the design.
+// fills empty places, the `RolloutMachine` replaces running replicas, and the `ReleaseMachine` orders restarts and rollbacks.
+// This machine passes the effects of each to the others, and derives the routes of the stable port. `Replicas` executes what
+// remains. docs/architecture/supervisor.md explains the design.
 
 import { assert, type Endpoint, type Machine, type Random } from '@conclave/core'
 import { USAGE_EXIT_CODE } from '../agent-messages.ts'
 import { FailureHistory } from './failure-history.ts'
 import { HealerMachine, type HealerDecision, type HealerEvent } from './healer-machine.ts'
+import type { Release } from './release.ts'
+import { ReleaseMachine, type ReleaseEffect, type ReleaseEvent } from './release-machine.ts'
 import type { Repair } from './repairs.ts'
 import type { ReplicaEffect, ReplicaEvent, ReplicaMachine } from './replica-machine.ts'
 import { includes, ReplicaTable, sizeOf, type Desire, type LaunchOptions } from './replica-table.ts'
@@ -23,7 +26,12 @@ export type SupervisorEvent =
   | { readonly type: 'replica'; readonly id: number; readonly event: ReplicaEvent }
   /** The sessions of an exited replica have ended, so its successor can start. */
   | { readonly type: 'released'; readonly id: number }
-  | Extract<RolloutEvent, { type: 'restart' | 'cancel' | 'measured' }>
+  /** A replica without a pinned release starts from these files. */
+  | { readonly type: 'located'; readonly id: number; readonly onDisk: Release }
+  | Extract<RolloutEvent, { type: 'measured' }>
+  | Exclude<ReleaseEvent, { type: 'failed' | 'finished' | 'changed' }>
+  /** Answers `askTurn`. */
+  | { readonly type: 'turn' }
   /** Answers `closePort`. No further request can arrive. */
   | { readonly type: 'portClosed' }
   /** Stops all replicas. */
@@ -35,7 +43,9 @@ export type SupervisorEffect =
   | { readonly type: 'route'; readonly endpoints: readonly Endpoint[] }
   | { readonly type: 'closePort' | 'openPort' }
   | ({ readonly type: 'decided' } & HealerDecision)
-  | Extract<RolloutEffect, { type: 'repairing' | 'spared' | 'finished' }>
+  | Extract<RolloutEffect, { type: 'repairing' | 'spared' | 'handOver' | 'askTurn' }>
+  | { readonly type: 'endTurn' }
+  | Exclude<ReleaseEffect, { type: 'rollOut' | 'cancel' }>
   /** Answers `close`. */
   | { readonly type: 'closed' }
 
@@ -43,6 +53,7 @@ const NOTHING: Desire = { count: 0, vacant: [] }
 
 export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEffect> {
   readonly table: ReplicaTable
+  readonly releases: ReleaseMachine
   readonly history = new FailureHistory()
   /** The agent's share. `undefined` until it is known. */
   desire: Desire | undefined
@@ -57,6 +68,7 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
   #routes: readonly Endpoint[] = []
   #isNeeded = false
   #hadReady = false
+  #wantsTurn = false
   /** Set while a surplus replica is the last ready replica. It stays until then. */
   #keepUntilMs: number | undefined
   #nowMs = 0
@@ -66,11 +78,12 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
     this.table = new ReplicaTable(settings)
     this.#healer = new HealerMachine(random, settings.healing)
     this.#rollout = new RolloutMachine(this.table)
+    this.releases = new ReleaseMachine(this.table)
     this.#port = settings.hasStablePort ? 'open' : 'closed'
   }
 
   get wakeAtMs(): number | undefined {
-    const deciders = this.#life === 'open' ? [this.#healer, this.#rollout] : []
+    const deciders = this.#life === 'open' ? [this.#healer, this.#rollout, this.releases] : []
     const times = [...deciders, ...this.table.running.values()].map(({ wakeAtMs = Infinity }) => wakeAtMs)
     const earliestMs = Math.min(...times, this.#isKeeping ? this.#keepUntilMs! : Infinity)
     return earliestMs === Infinity ? undefined : earliestMs
@@ -83,7 +96,7 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
     do {
       this.#fill(event.type === 'desired')
       this.#forgiveIfRecovered()
-    } while (this.#roll({ type: 'changed' }))
+    } while (this.#roll({ type: 'changed' }) || this.#deploy({ type: 'changed' }))
     if (this.#life === 'closing') this.#close()
     this.table.prune()
     this.#route()
@@ -111,9 +124,18 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
         for (const [id, memoryBytes] of event.memory)
           this.#onReplicaEvent(table.running.get(id), { type: 'measured', memoryBytes })
         return void this.#roll(event)
+      case 'located':
+        table.running.get(event.id)!.release = this.releases.identify(event.onDisk)
+        return
+      case 'started':
       case 'restart':
-      case 'cancel':
-        return void this.#roll(event)
+      case 'resolved':
+      case 'outcome':
+      case 'fleetReleases':
+        return void this.#deploy(event)
+      case 'turn':
+        table.hasTurn = this.#wantsTurn
+        return
       case 'portClosed':
         if (this.#port === 'closing') this.#port = 'closed'
         return
@@ -167,7 +189,8 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
     if (this.#life !== 'open') return
     for (const effect of this.#healer.step({ ...event, nowMs: this.#nowMs })) {
       if (effect.type === 'decided') this.#effects.push(effect)
-      if (effect.type === 'launch') this.#install(this.#launch(effect.place))
+      if (effect.type === 'launch')
+        this.#install(this.#launch(effect.place, { release: this.#rollout.releaseFor(effect.place) }))
       if (effect.type === 'stop') this.#tell(this.table.places.get(effect.place)!.replica, { type: 'stop' })
     }
   }
@@ -177,6 +200,17 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
     if (this.#life !== 'open') return false
     const effects = this.#rollout.step({ ...event, nowMs: this.#nowMs })
     for (const effect of effects) this.#apply(effect)
+    return effects.length > 0
+  }
+
+  /** Returns whether the release machine has done anything. */
+  #deploy(event: ReleaseEvent): boolean {
+    if (this.#life !== 'open') return false
+    const effects = this.releases.step({ ...event, nowMs: this.#nowMs })
+    for (const effect of effects) {
+      if (effect.type === 'rollOut' || effect.type === 'cancel') this.#roll(effect)
+      else this.#effects.push(effect)
+    }
     return effects.length > 0
   }
 
@@ -195,7 +229,18 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
         this.#onSpared(effect.repair)
         break
       case 'finished':
-        if (effect.failure === undefined) this.history.onDeployed()
+        if (effect.failure === undefined && effect.successors.length > 0) this.history.onDeployed()
+        if (this.#wantsTurn) this.#effects.push({ type: 'endTurn' })
+        this.#wantsTurn = this.table.hasTurn = false
+        return void this.#deploy(effect)
+      case 'failed':
+        return void this.#deploy(effect)
+      case 'handOver':
+        this.#tell(effect.replica, { type: 'handingOver', election: effect.election })
+        break
+      case 'askTurn':
+        if (this.#wantsTurn) return
+        this.#wantsTurn = true
         break
       default:
     }
@@ -207,8 +252,8 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
     if (cause === 'memory') this.history.onFailure(replica.place, problem, this.#nowMs)
   }
 
-  #launch(place: number, options?: LaunchOptions): ReplicaMachine {
-    const replica = this.table.add(place, options)
+  #launch(place: number, options: LaunchOptions): ReplicaMachine {
+    const replica = this.table.add(place, { ...options, release: options.release ?? this.releases.pinned })
     this.#effects.push({ type: 'launch', replica })
     return replica
   }
@@ -228,7 +273,8 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
       this.#effects.push({ type: 'closePort' })
     }
     if (sizeOf(desire) === 0 && this.#port === 'closing') return
-    if (!isRepeated && JSON.stringify(desire) === JSON.stringify(this.table.filled)) return
+    const { count, vacant } = this.table.filled
+    if (!isRepeated && desire.count === count && isSameList(desire.vacant, vacant)) return
     this.table.filled = desire
     this.#heal({ type: 'desired', ...desire })
   }
@@ -264,8 +310,7 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
   #route(): void {
     if (!this.table.settings.hasStablePort) return
     const endpoints = this.table.routed.map(({ endpoint }) => endpoint!)
-    if (JSON.stringify(endpoints) !== JSON.stringify(this.#routes))
-      this.#effects.push({ type: 'route', endpoints })
+    if (!isSameList(endpoints, this.#routes)) this.#effects.push({ type: 'route', endpoints })
     this.#routes = endpoints
     const isWanted = this.#life === 'open' && (sizeOf(this.desire ?? NOTHING) > 0 || this.#isKeeping)
     if (this.#port === 'open' || !isWanted || endpoints.length === 0) return
@@ -285,7 +330,8 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
   }
 
   validate(): void {
-    for (const machine of [this.#healer, this.#rollout, ...this.table.running.values()]) machine.validate()
+    for (const machine of [this.#healer, this.#rollout, this.releases, ...this.table.running.values()])
+      machine.validate()
     for (const replica of this.table.running.values())
       assert(
         !replica.isInstalled || replica.ending !== undefined || this.table.placeOf(replica) !== undefined,
@@ -299,6 +345,11 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
       replicas: [...this.table.running.values()].map(replica => replica.inspect()),
       healer: this.#healer.inspect(),
       rollout: this.#rollout.inspect(),
+      releases: this.releases.inspect(),
     }
   }
+}
+
+function isSameList<Item>(a: readonly Item[], b: readonly Item[]): boolean {
+  return a.length === b.length && a.every((item, index) => item === b[index])
 }

@@ -3,6 +3,28 @@ import { isProgramName } from '../znodes/program-records.ts'
 
 const COPY_STATES = ['starting', 'up', 'stopping', 'down', 'drained'] as const
 
+const ROLLOUT_PHASES = ['replacing', 'passed', 'rollingBack'] as const
+
+/** The version of a program that a replica runs. */
+export interface ReleaseInfo {
+  /** The name of its working folder, after resolving links such as `current`. */
+  readonly folder: string
+  /** The restart that has deployed it. Absent if no restart is known to have done so. */
+  readonly restartId?: string | undefined
+  /** The restart has covered only some hosts. */
+  readonly isCanary?: boolean | undefined
+}
+
+/** The progress of a restart on one host. */
+export interface RolloutInfo {
+  readonly restartId: string
+  /** `passed`: all replicas of this host are replaced, and it waits for the other hosts. */
+  readonly phase: 'replacing' | 'passed' | 'rollingBack'
+  /** How many of the `total` replicas run the new release, or in a rollback the old one. */
+  readonly replaced: number
+  readonly total: number
+}
+
 /** One copy of an agent's program. */
 export interface CopyInfo {
   /** The id of its node. Other copies are named after their place. */
@@ -27,6 +49,8 @@ export interface CopyInfo {
   readonly problem?: string | undefined
   /** The paths of up to eight of your elections that it leads. Absent if it leads none. */
   readonly leads?: readonly string[] | undefined
+  /** Absent under agents up to 0.7.0, and for a replica without a process. */
+  readonly release?: ReleaseInfo | undefined
 }
 
 /** The state of a program's copies, on one host or on all. */
@@ -64,6 +88,10 @@ export interface AgentRecord {
   readonly copies?: readonly CopyInfo[] | undefined
   /** Whether the copies have other work than the cluster's tasks, so that a drain stops them. */
   readonly runsService?: boolean | undefined
+  /** Whether the agent rolls a failed restart back. Absent up to 0.7.0. */
+  readonly rollsBack?: boolean | undefined
+  /** Present while a restart or a rollback runs on this host. */
+  readonly rollout?: RolloutInfo | undefined
 }
 
 /** A copy is named after one of its nodes. This is any other node of that copy, with the copy's name. */
@@ -117,6 +145,7 @@ export function decodeAgentRecord(data: Uint8Array | null): StoredAgent | undefi
 
 function agentOf(value: Readonly<Record<string, unknown>>): StoredAgent | undefined {
   const { host, pid, capacity, nodes, copies, furtherNodes, runsService, health, onlyServes } = value
+  const { rollsBack, rollout } = value
   const isAgent =
     typeof host === 'string' &&
     isCount(pid) &&
@@ -128,6 +157,8 @@ function agentOf(value: Readonly<Record<string, unknown>>): StoredAgent | undefi
     copies: copies.filter(isCopy),
     runsService: runsService === true,
     ...(isHealth(health) && { health }),
+    ...(typeof rollsBack === 'boolean' && { rollsBack }),
+    ...(isRollout(rollout) && { rollout }),
     ...(onlyServes === true && { onlyServes }),
     ...(Array.isArray(furtherNodes) && { furtherNodes: furtherNodes.filter(isFurtherNode) }),
   }
@@ -144,7 +175,22 @@ function isCopy(value: unknown): value is CopyInfo {
     [place, restarts, pid, port].every(isCount) &&
     typeof startedAtMs === 'number' &&
     typeof isNode === 'boolean' &&
+    (value['release'] === undefined || isRelease(value['release'])) &&
     COPY_STATES.some(each => each === state)
+  )
+}
+
+function isRelease(value: unknown): value is ReleaseInfo {
+  if (!isRecord(value)) return false
+  const { folder, restartId = '', isCanary = false } = value
+  return isText(folder) && isText(restartId) && typeof isCanary === 'boolean'
+}
+
+function isRollout(value: unknown): value is RolloutInfo {
+  if (!isRecord(value)) return false
+  const { restartId, phase, replaced, total } = value
+  return (
+    isText(restartId) && ROLLOUT_PHASES.some(each => each === phase) && isCount(replaced) && isCount(total)
   )
 }
 

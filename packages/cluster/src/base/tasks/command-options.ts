@@ -4,7 +4,15 @@ import { warnOfIgnored } from './ignored-options.ts'
 const OPTIONS = {
   drain: { signal: true },
   scale: { name: true },
-  restart: { name: true, host: true, onHost: true, trialMs: true, signal: true },
+  restart: {
+    name: true,
+    host: true,
+    onHost: true,
+    onWarning: true,
+    restartId: true,
+    trialMs: true,
+    signal: true,
+  },
   rotateSecret: { signal: true },
   backup: {
     valuesFolder: true,

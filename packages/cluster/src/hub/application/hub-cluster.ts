@@ -27,6 +27,7 @@ import type { HubConnection } from './hub-connection.ts'
 import { callThroughHub } from './hub-calls.ts'
 import { HubJob, untilTidiedUp } from './hub-job.ts'
 import { HubObserver } from './hub-observer.ts'
+import { restartThroughHub } from './hub-restart.ts'
 import { ONCE, RESUMED, type HubRequests } from './hub-requests.ts'
 import { HubRoute } from './hub-route.ts'
 import { HubSchedules } from './hub-schedules.ts'
@@ -136,12 +137,8 @@ export class HubCluster<Tasks> extends BaseCluster<Tasks> implements Cluster<Tas
     return this.#requests.ask('declareDead', [nodeId], RESUMED)
   }
 
-  async restart(given: ClusterRestartOptions = {}): Promise<void> {
-    const { signal, onHost, name, ...options } = commandOptions('restart', given)
-    checkProgramName(name)
-    const request = { ...ONCE, signal, onItem: onHost }
-    if (name !== undefined) return this.#requests.ask('program.restart', [name, options], request)
-    return this.#requests.ask('restart', [options], request)
+  restart(options: ClusterRestartOptions = {}): Promise<void> {
+    return restartThroughHub({ zk: this.zk, layout: this.#source.layout, requests: this.#requests }, options)
   }
 
   async rotateSecret(given: Abortable = {}): Promise<void> {

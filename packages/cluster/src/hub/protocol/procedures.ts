@@ -86,8 +86,8 @@ export interface Procedures {
   drain(name: string, options: object): void
   undrain(name: string): void
   declareDead(nodeId: string): void
-  /** Yields the name of each host. */
-  restart(options: Omit<ClusterRestartOptions, 'signal' | 'onHost' | 'name'>): void
+  /** Yields `RestartNews` if it gets an ID. Without one, and in a hub up to 0.7.0, it yields the name of each host. */
+  restart(options: Pick<ClusterRestartOptions, 'host' | 'trialMs'>, restartId?: string): void
   /** A hub up to 0.6.0 would ignore a name in `scale` or `restart`, and act on the wrong copies. */
   'program.scale'(name: string, target: FleetTarget | null): void
   'program.restart'(name: string, ...options: Parameters<Procedures['restart']>): void
@@ -105,3 +105,5 @@ export interface Procedures {
 }
 
 export type ProcedureName = keyof Procedures
+
+export type RestartNews = { readonly host: string } | { readonly warning: string }

@@ -10,6 +10,8 @@ import { STORE_COMMANDS } from '../protocol/procedures.ts'
 import { sendAll, type HandlersOf } from './requests.ts'
 import type { Spool } from './spool.ts'
 import { oneOf } from './work-handlers.ts'
+import type { ClusterRestartOptions } from '../../operations/fleet/restart-fleet.ts'
+import type { RestartNews } from '../protocol/procedures.ts'
 
 type Topic =
   | 'status'
@@ -56,10 +58,10 @@ export function operatorHandlers({
     drain: ({ signal }, name, options) => cluster.drain(name, { ...options, signal }),
     undrain: (_call, name) => cluster.undrain(name),
     declareDead: (_call, nodeId) => cluster.declareDead(nodeId),
-    restart: ({ signal, tell }, options) => cluster.restart({ ...options, signal, onHost: tell }),
+    restart: (call, options, id) => cluster.restart({ ...options, ...restartOptionsOf(call, id) }),
     'program.scale': (_call, name, target) => cluster.scale(target, { name }),
-    'program.restart': ({ signal, tell }, name, options) =>
-      cluster.restart({ ...options, name, signal, onHost: tell }),
+    'program.restart': (call, name, options, id) =>
+      cluster.restart({ ...options, name, ...restartOptionsOf(call, id) }),
     rotateSecret: ({ signal }, options) => cluster.rotateSecret({ ...options, signal }),
     'store.get': ({ signal }, options) => cluster.store.get({ ...options, signal }),
     'store.change'({ signal }, given, options, url) {
@@ -86,4 +88,13 @@ export function operatorHandlers({
       repairCluster(zk, layout.cluster, signal, { openS3, storeFolder, maxReads, onUnchecked: tell }),
     findSingleCopies: () => findSingleCopies(zk, layout.cluster),
   }
+}
+
+/** Clients up to 0.7.0 send no ID, and take each item for the name of a host. */
+function restartOptionsOf(
+  { signal, tell }: { readonly signal: AbortSignal; readonly tell: (item: RestartNews | string) => void },
+  restartId: unknown,
+): ClusterRestartOptions {
+  if (typeof restartId !== 'string') return { signal, onHost: tell }
+  return { signal, restartId, onHost: host => tell({ host }), onWarning: warning => tell({ warning }) }
 }

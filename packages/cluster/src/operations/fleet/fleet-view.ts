@@ -5,6 +5,7 @@ import { completeAgent, decodeAgentRecord } from '../../base/members/agent-recor
 import { decodePlan, decodeSettings } from '../../base/znodes/fleet-records.ts'
 import type { ClusterLayout, ClusterZnodes } from '../../base/znodes/layout.ts'
 import { decodeProgram, programPath } from '../../base/znodes/program-records.ts'
+import { decodeRestartRecord, restartRecordPath } from '../../base/znodes/restart-record.ts'
 import type { FleetState, ListedAgent } from './shares.ts'
 
 /** Follows the znodes from which the shares of agents are derived. */
@@ -56,11 +57,13 @@ export class FleetView {
   }
 
   #read(): FleetState {
-    const [, plan, agents, election] = this.#caches
+    const [fleet, plan, agents, election] = this.#caches
+    const restarts = restartRecordPath(this.#layout, this.#program)
     return {
       settings: this.#readSettings(),
       plan: decodePlan(plan.current?.data ?? null),
       agents: agentsIn(agents),
+      restarts: decodeRestartRecord(fleet.current.get(restarts)?.data, restarts),
       hasCandidates:
         this.#hasHub || [...election.current.values()].some(({ stat }) => stat.ephemeralOwner !== 0n),
     }

@@ -1,89 +1,255 @@
-import type { ZooKeeper } from '@conclave/client'
-import { orAborted, UsageError, uuid } from '@conclave/core'
-import { SharedValue } from '@conclave/recipes'
+// The caller's side of a restart. `restart-request.ts` describes the protocol.
+
+import { codeOf, orAborted, UsageError, uuid } from '@conclave/core'
+import { commandOptions } from '../../base/tasks/command-options.ts'
 import { ignoring } from '../../base/znodes/ignoring.ts'
-import type { ClusterLayout, ClusterZnodes } from '../../base/znodes/layout.ts'
-import { untilAnswered } from '../../base/znodes/until-answered.ts'
+import type { ClusterZnodes } from '../../base/znodes/layout.ts'
 import { checkProgramName } from '../../base/znodes/program-records.ts'
-import { readAgents } from './fleet-view.ts'
+import { encodeRecord } from '../../base/znodes/record-format.ts'
+import { isCommitted, restartRecordPath } from '../../base/znodes/restart-record.ts'
+import { untilAnswered } from '../../base/znodes/until-answered.ts'
 import { demandUnnamed, namesOf } from './programs.ts'
+import { absentHosts, withRestart } from './releases.ts'
 import {
-  decodeAnswer,
   decodeRequest,
+  readRestartRecord,
   restartFailed,
   trialOf,
   type AgentRestartOptions,
+  type RestartRequest,
 } from './restart-request.ts'
+import { RestartWatch } from './restart-watch.ts'
 import type { ListedAgent } from './shares.ts'
-import { commandOptions } from '../../base/tasks/command-options.ts'
 
 /** The options of `Cluster.restart`. */
 export interface ClusterRestartOptions extends AgentRestartOptions {
   /** The program to restart. Default: the agents without a name. */
   readonly name?: string | undefined
-  /** Restarts only the copies of this host, or of the agent with this id. Default: all. */
+  /** Restarts only the replicas of this host, or of the agent with this id. Default: all. */
   readonly host?: string | undefined
-  /** Called before the copies of each agent are replaced. */
+  /** Called before the replicas of each agent are replaced. */
   readonly onHost?: ((host: string) => void) | undefined
+  /** Called with each fact that does not stop the restart, such as a host that is absent. */
+  readonly onWarning?: ((warning: string) => void) | undefined
+  /** A hub's client chooses the ID, so that it can look the outcome up after a lost reply. @internal */
+  readonly restartId?: string | undefined
 }
+
+const LOST_SESSION = 'the restart has stopped, because its caller has lost its session'
 
 /** See `Cluster.restart`. Calls `onBegin` when no other restart can begin any more. */
 export async function restartFleet(
-  { zk, layout, onBegin }: ClusterZnodes & { readonly onBegin: () => Promise<void> },
+  { onBegin, ...znodes }: ClusterZnodes & { readonly onBegin: () => Promise<void> },
   options: ClusterRestartOptions,
 ): Promise<void> {
-  commandOptions('restart', options)
-  const trialMs = trialOf(options)
-  const agents = await chooseAgents(zk, layout, options)
-  const id = uuid(zk.platform.random)
-  const path = layout.restart
-  const isOwn = (data: Uint8Array | null): boolean => decodeRequest(data).id === id
-  const lost = new AbortController()
-  const signal = AbortSignal.any([lost.signal, options.signal ?? lost.signal])
-  const off = zk.on('state', ({ state }) => {
-    if (state === 'lost' || state === 'closed')
-      lost.abort(restartFailed('the restart has stopped, because its caller has lost its session'))
-  })
-  // After a lost reply or session, the znode may belong to another caller.
-  const ifOwn = (write: (version: number) => Promise<unknown>): Promise<unknown> =>
-    untilAnswered(
-      zk,
-      async () => {
-        const { data, stat } = await zk.getData(path)
-        if (!isOwn(data)) throw restartFailed('another restart is running')
-        return write(stat.version)
-      },
-      lost.signal,
-    )
-  try {
-    const create = (): Promise<unknown> => zk.create(path, JSON.stringify({ id }), { mode: 'ephemeral' })
-    await untilAnswered(zk, create, signal).catch(ignoring('NODE_EXISTS'))
-    for (const [index, { agentId, host }] of agents.entries()) {
-      signal.throwIfAborted()
+  const { restartId = uuid(znodes.zk.platform.random), name, signal } = commandOptions('restart', options)
+  trialOf(options)
+  checkProgramName(name)
+  await using watch = new RestartWatch(znodes, restartId)
+  await watch.start(signal)
+  await new FleetRestart(znodes, watch, { ...options, restartId }).run(onBegin)
+}
+
+class FleetRestart {
+  readonly #znodes: ClusterZnodes
+  readonly #watch: RestartWatch
+  readonly #options: ClusterRestartOptions
+  readonly #id: string
+  readonly #chosen: readonly ListedAgent[]
+  readonly #program: string | undefined
+  readonly #asked: ListedAgent[] = []
+  readonly #warned = new Set<string>()
+  readonly #lost = new AbortController()
+  /** Aborts with the caller's signal, and when the session ends. */
+  readonly #signal: AbortSignal
+
+  constructor(
+    znodes: ClusterZnodes,
+    watch: RestartWatch,
+    options: ClusterRestartOptions & { restartId: string },
+  ) {
+    this.#znodes = znodes
+    this.#watch = watch
+    this.#options = options
+    this.#id = options.restartId
+    this.#chosen = chooseAgents(watch.agents, znodes.layout.cluster, options)
+    this.#program = this.#chosen[0]!.program
+    this.#signal = AbortSignal.any([this.#lost.signal, options.signal ?? this.#lost.signal])
+  }
+
+  async run(onBegin: () => Promise<void>): Promise<void> {
+    const { zk, layout } = this.#znodes
+    const off = zk.on('state', ({ state }) => {
+      if (state === 'lost' || state === 'closed') this.#lost.abort(restartFailed(LOST_SESSION))
+    })
+    try {
+      const create = (): Promise<unknown> =>
+        zk.create(layout.restart, JSON.stringify({ id: this.#id }), { mode: 'ephemeral' })
+      await untilAnswered(zk, create, this.#signal).catch(ignoring('NODE_EXISTS'))
       await orAborted(
-        ifOwn(version =>
-          zk.setData(path, JSON.stringify({ id, agentId, trialMs }), { expectedVersion: version }),
-        ),
-        signal,
+        this.#ifOwn(async () => {}),
+        this.#signal,
       )
-      if (index === 0) await orAborted(onBegin(), signal)
-      options.onHost?.(host)
-      const problem = await answerIn(new SharedValue(zk, `${layout.agents}/${agentId}`), id, signal)
-      if (problem !== undefined) throw restartFailed(`on ${host}, ${problem}`)
+      await orAborted(onBegin(), this.#signal)
+      await this.#prepare()
+      for (let agent = this.#next(); agent !== undefined; agent = this.#next()) await this.#ask(agent)
+      await this.#commit()
+    } catch (error) {
+      const removal = this.#ifOwn(expectedVersion => zk.delete(layout.restart, { expectedVersion })).then(
+        off,
+        off,
+      )
+      if (zk.state === 'connected') await removal
+      if (this.#signal.aborted || this.#asked.length === 0 || codeOf(error) !== 'RESTART_FAILED') throw error
+      await this.#watch.untilSettled(this.#signal).catch(() => {})
+      this.#passWarningsOn()
+      throw restartFailed(`${(error as Error).message}. ${this.#watch.describeResult(this.#program)}`)
     }
-  } finally {
-    const removal = ifOwn(version => zk.delete(path, { expectedVersion: version })).then(off, off)
-    if (zk.state === 'connected') await removal
+    // The restart has succeeded, even if the caller cannot wait for the agents to learn that.
+    await this.#watch.untilSettled(this.#signal).catch(() => {})
+    off()
+  }
+
+  /** Waits for the rollbacks of an earlier restart, and warns of the hosts that will miss this one or cannot undo it. */
+  async #prepare(): Promise<void> {
+    const present = (): readonly ListedAgent[] =>
+      this.#watch.agents.filter(({ program }) => program === this.#program)
+    const isRollingBack = ({ rollout }: ListedAgent): boolean =>
+      rollout !== undefined && rollout.phase !== 'replacing'
+    if (present().some(isRollingBack)) this.#warn('the restart waits for the rollback of an earlier restart')
+    await this.#watch.until(() => !present().some(isRollingBack), this.#signal)
+    const record = await readRestartRecord(this.#znodes, this.#program, this.#signal)
+    if (this.#options.host === undefined)
+      for (const host of absentHosts(record, present()))
+        this.#warn(`${host} took part in an earlier restart, but has no agent now, so it misses this one`)
+    for (const { host, rollsBack, copies } of this.#chosen) {
+      if (rollsBack !== true && this.#chosen.some(agent => agent.rollsBack))
+        this.#warn(
+          `the agent on ${host} cannot roll back: it ${rollsBack === false ? 'lacks --rollback' : 'is older than 0.8.0'}`,
+        )
+      if (rollsBack === undefined && copies.some(({ leads }) => leads !== undefined))
+        this.#warn(
+          `the new version gets no trial as leader, because the agent on ${host} is older than 0.8.0`,
+        )
+    }
+  }
+
+  /** The lead can move, and an absent host can return, so each step of a full restart chooses again. */
+  #next(): ListedAgent | undefined {
+    const current = this.#watch.agents.filter(
+      ({ agentId, program, canRestart }) =>
+        this.#chosen.some(agent => agent.agentId === agentId) ||
+        (this.#options.host === undefined && program === this.#program && canRestart),
+    )
+    const gone = this.#chosen.filter(({ agentId }) => !current.some(agent => agent.agentId === agentId))
+    const [next] = [
+      ...gone,
+      ...current.toSorted((a, b) => rankOf(a) - rankOf(b) || (a.agentId < b.agentId ? -1 : 1)),
+    ].filter(({ agentId }) => !this.#asked.some(agent => agent.agentId === agentId))
+    return next
+  }
+
+  async #ask(agent: ListedAgent): Promise<void> {
+    const { zk, layout } = this.#znodes
+    const { host, onHost } = this.#options
+    const request: RestartRequest = {
+      id: this.#id,
+      agentId: agent.agentId,
+      trialMs: trialOf(this.#options),
+      commits: true,
+      program: this.#program ?? null,
+      isCanary: host !== undefined,
+    }
+    this.#signal.throwIfAborted()
+    const write = (expectedVersion: number): Promise<unknown> =>
+      zk.setData(layout.restart, JSON.stringify(request), { expectedVersion })
+    await orAborted(this.#ifOwn(write), this.#signal)
+    this.#asked.push(agent)
+    onHost?.(agent.host)
+    await this.#watch.until(
+      () => this.#watch.answerOf(agent) !== undefined || this.#failure() !== undefined,
+      this.#signal,
+    )
+    this.#signal.throwIfAborted()
+    this.#passWarningsOn()
+    const isGone = this.#watch.answerOf(agent) === 'gone'
+    const failure = isGone
+      ? `on ${agent.host}, the restart has stopped, because the agent has gone`
+      : this.#failure()
+    if (failure !== undefined) throw restartFailed(failure)
+  }
+
+  /** A host that has passed revises its answer if one of its new replicas fails later. */
+  #failure(): string | undefined {
+    for (const agent of this.#asked) {
+      const answer = this.#watch.answerOf(agent)
+      if (answer !== 'gone' && answer?.problem !== undefined) return `on ${agent.host}, ${answer.problem}`
+    }
+    return undefined
+  }
+
+  /** After a lost reply, only the record tells the outcome. So the end of the session does not stop this. */
+  async #commit(): Promise<void> {
+    const { zk, layout } = this.#znodes
+    const { host, signal } = this.#options
+    const path = restartRecordPath(layout, this.#program)
+    const passed = this.#asked.map(
+      asked => this.#watch.agents.find(({ agentId }) => agentId === asked.agentId) ?? asked,
+    )
+    const write = async (): Promise<true> => {
+      const request = await zk.getData(layout.restart).catch(ignoring('NO_NODE'))
+      const { version, ...record } = await readRestartRecord(this.#znodes, this.#program, signal)
+      if (isCommitted(record, this.#id)) return true
+      if (request === undefined || decodeRequest(request.data).id !== this.#id)
+        throw restartFailed(LOST_SESSION)
+      const data = encodeRecord(withRestart(record, { id: this.#id, isCanary: host !== undefined }, passed))
+      if (version === undefined) await zk.ensurePath(layout.fleet)
+      await zk.multi([
+        { op: 'delete', path: layout.restart, expectedVersion: request.stat.version },
+        version === undefined
+          ? { op: 'create', path, data }
+          : { op: 'setData', path, data, expectedVersion: version },
+      ])
+      return true
+    }
+    let isWritten: true | undefined
+    while (!isWritten)
+      isWritten = await untilAnswered(zk, write, signal).catch(
+        ignoring('BAD_VERSION', 'NODE_EXISTS', 'NO_NODE'),
+      )
+  }
+
+  /** After a lost reply or session, the znode may belong to another caller. */
+  #ifOwn(write: (version: number) => Promise<unknown>): Promise<unknown> {
+    const { zk, layout } = this.#znodes
+    const attempt = async (): Promise<unknown> => {
+      const { data, stat } = await zk.getData(layout.restart)
+      if (decodeRequest(data).id !== this.#id) throw restartFailed('another restart is running')
+      return write(stat.version)
+    }
+    return untilAnswered(zk, attempt, this.#lost.signal)
+  }
+
+  #passWarningsOn(): void {
+    for (const agent of this.#asked) {
+      const answer = this.#watch.answerOf(agent)
+      const warnings = answer !== 'gone' && Array.isArray(answer?.warnings) ? answer.warnings : []
+      for (const warning of warnings) this.#warn(`on ${agent.host}, ${String(warning)}`)
+    }
+  }
+
+  #warn(warning: string): void {
+    if (!this.#warned.has(warning)) this.#options.onWarning?.(warning)
+    this.#warned.add(warning)
   }
 }
 
-async function chooseAgents(
-  zk: ZooKeeper,
-  layout: ClusterLayout,
-  { name, host, signal }: ClusterRestartOptions,
-): Promise<readonly ListedAgent[]> {
-  checkProgramName(name)
-  const all = await readAgents({ zk, layout }, signal)
+/** Throws if there is no agent to restart, or one of them cannot restart. */
+function chooseAgents(
+  all: readonly ListedAgent[],
+  cluster: string,
+  { name, host }: ClusterRestartOptions,
+): readonly ListedAgent[] {
   const onHost = all.filter(agent => [undefined, agent.host, agent.agentId].includes(host))
   const agents = onHost.filter(
     ({ program, agentId }) => program === name || (name === undefined && agentId === host),
@@ -96,31 +262,20 @@ async function chooseAgents(
   if (agents.length === 0) demandUnnamed('restart', onHost)
   if (agents.length === 0)
     throw new UsageError(
-      `cluster '${layout.cluster}' has no agent${where}: only the copies of 'conclave up' can be restarted`,
+      `cluster '${cluster}' has no agent${where}: only the copies of 'conclave up' can be restarted`,
     )
   const unable = agents.find(({ canRestart }) => !canRestart)
   if (unable !== undefined)
     throw restartFailed(
       `the agent on ${unable.host} is older than 0.5.0, and cannot restart its nodes: update it, or name another host`,
     )
-  return agents.sort((a, b) => rankOf(a) - rankOf(b) || (a.agentId < b.agentId ? -1 : 1))
+  return agents
 }
 
-/** Broken hosts come first, so that a second try with a bad version costs no copy on another host. A leader's host comes last. */
+/** Broken hosts come first, so that a second try with a bad version costs no replica on another host. A leader's host comes last. */
 function rankOf({ copies }: ListedAgent): number {
   const isBroken = copies.some(
     ({ state, problem }) => state !== 'drained' && (state !== 'up' || problem !== undefined),
   )
   return (isBroken ? 0 : 2) + Number(copies.some(({ leads }) => leads !== undefined))
-}
-
-/** Resolves with the problem, if there is one. */
-async function answerIn(agent: SharedValue, id: string, signal: AbortSignal): Promise<string | undefined> {
-  for await (const { data } of agent.observe({ signal })) {
-    if (data === null) break
-    const answer = decodeAnswer(data)
-    if (answer.id === id) return answer.problem
-  }
-  signal.throwIfAborted()
-  return 'the restart has stopped, because the agent has gone'
 }

@@ -1,16 +1,22 @@
 // The caller of a restart asks one agent after the other, through an ephemeral znode. So only one restart runs at a time, and it
-// ends with its caller. Each agent answers in its own znode.
+// ends with its caller. Each agent answers in its own znode. When all have passed, the caller deletes the request and writes the
+// program's restart record in one transaction. A request that vanishes without that record is rolled back.
 
-import type { ZooKeeper } from '@conclave/client'
-import { ConclaveError, isRecord, MAX_TIMER_MS, messageOf, parseJson, UsageError } from '@conclave/core'
-import { SharedValue } from '@conclave/recipes'
-import type { ClusterLayout } from '../../base/znodes/layout.ts'
+import { ConclaveError, isRecord, MAX_TIMER_MS, parseJson, UsageError } from '@conclave/core'
+import { ignoring } from '../../base/znodes/ignoring.ts'
+import type { ClusterZnodes } from '../../base/znodes/layout.ts'
+import {
+  decodeRestartRecord,
+  restartRecordPath,
+  type RestartRecord,
+} from '../../base/znodes/restart-record.ts'
+import { untilAnswered } from '../../base/znodes/until-answered.ts'
 
 /** The options of a rolling restart. */
 export interface AgentRestartOptions {
-  /** How long each new copy must stay healthy before the next copy is replaced. Default 2,000 ms. */
+  /** How long each new replica must stay healthy before the next replica is replaced. Default 2,000 ms. */
   readonly trialMs?: number | undefined
-  /** Stops the restart. The remaining copies keep running. */
+  /** Stops the restart. The remaining replicas keep running, and an agent with `rollback` restores the others. */
   readonly signal?: AbortSignal | undefined
 }
 
@@ -18,12 +24,19 @@ export interface RestartRequest {
   readonly id: string
   readonly agentId: string
   readonly trialMs: number
+  /** The caller will commit the restart. Absent up to 0.7.0. */
+  readonly commits: boolean
+  readonly isCanary: boolean
+  /** `null`: the unnamed program. */
+  readonly program: string | null
 }
 
 export interface RestartAnswer {
   /** The id of the request. */
   readonly id: string
   readonly problem?: string | undefined
+  /** Absent up to 0.7.0. */
+  readonly warnings?: readonly string[] | undefined
 }
 
 /** Throws `UsageError`. */
@@ -47,30 +60,17 @@ export function decodeAnswer(data: Uint8Array | null): Partial<RestartAnswer> {
   return isRecord(value) && isRecord(value['restart']) ? value['restart'] : {}
 }
 
-interface RestartServer {
-  readonly agentId: string
-  readonly signal: AbortSignal
-  readonly restart: (options: AgentRestartOptions) => Promise<void>
-  readonly answer: (answer: RestartAnswer) => void
-}
-
-/** Runs the requests for one agent until the signal aborts. */
-export async function serveRestarts(
-  zk: ZooKeeper,
-  layout: ClusterLayout,
-  server: RestartServer,
-): Promise<void> {
-  const { signal, restart, answer } = server
-  let served: { readonly id: string; readonly withdrawn: AbortController } | undefined
-  for await (const { data } of new SharedValue(zk, layout.restart).observe({ signal })) {
-    const { id, agentId, trialMs } = decodeRequest(data)
-    if (id === served?.id) continue
-    served?.withdrawn.abort(restartFailed('the caller of the restart has gone'))
-    if (id === undefined || agentId !== server.agentId) continue
-    served = { id, withdrawn: new AbortController() }
-    restart({ trialMs, signal: served.withdrawn.signal }).then(
-      () => answer({ id, problem: signal.aborted ? 'the agent shuts down' : undefined }),
-      (error: unknown) => answer({ id, problem: messageOf(error) }),
-    )
+/** Includes every commit before the call, also on a lagging server. `version` is absent if there is no record. */
+export function readRestartRecord(
+  { zk, layout }: ClusterZnodes,
+  program: string | undefined,
+  signal?: AbortSignal,
+): Promise<RestartRecord & { readonly version: number | undefined }> {
+  const path = restartRecordPath(layout, program)
+  const read = async (): ReturnType<typeof readRestartRecord> => {
+    await zk.sync(layout.fleet)
+    const znode = await zk.getData(path).catch(ignoring('NO_NODE'))
+    return { ...decodeRestartRecord(znode?.data, path), version: znode?.stat.version }
   }
+  return untilAnswered(zk, read, signal)
 }

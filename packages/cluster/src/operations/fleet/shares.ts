@@ -3,6 +3,7 @@
 
 import type { AgentDetails, CopyInfo, StoredAgent } from '../../base/members/agent-record.ts'
 import type { FleetPlan, FleetSettings } from '../../base/znodes/fleet-records.ts'
+import type { RestartRecord } from '../../base/znodes/restart-record.ts'
 import { spread, type FleetAgent } from './spread.ts'
 
 export interface ListedAgent extends Omit<StoredAgent, keyof AgentDetails>, AgentDetails {
@@ -18,6 +19,8 @@ export interface FleetState {
   readonly agents: readonly ListedAgent[]
   /** Some node leads, or will lead soon. */
   readonly hasCandidates: boolean
+  /** The committed restarts of that program. */
+  readonly restarts?: RestartRecord | undefined
 }
 
 /** Returns how many copies an agent should run, or `undefined` if its own setting applies. It runs `present` copies now. */

@@ -14,7 +14,7 @@ import {
 } from '@conclave/core'
 import { checkServerFolder, EmbeddedEngine } from '@conclave/launcher'
 import { readClientConfig } from '../client-config.ts'
-import { resolveTarget } from '../connect.ts'
+import { agentStateFolder, resolveTarget } from '../connect.ts'
 import { builtModule } from '../../built-module.ts'
 import { checkOfCopy } from '../parse-check.ts'
 import { startUntilUp } from './start-until-up.ts'
@@ -98,7 +98,10 @@ const STOP_MS = 5_000
 export interface LocalAgentOptions
   extends
     LocalClusterOptions,
-    Pick<AgentSettings, 'healing' | 'failOpen' | 'overlap' | 'name' | 'maxMemoryBytes' | 'listen'> {
+    Pick<
+      AgentSettings,
+      'healing' | 'failOpen' | 'rollback' | 'readVariables' | 'overlap' | 'name' | 'maxMemoryBytes' | 'listen'
+    > {
   /** Runs this program instead of nodes with `tasks`. */
   readonly command?: readonly string[] | undefined
   /** Only for `warnOfUnused`: `host` has an effect even with a hub if the probes listen on it. */
@@ -229,6 +232,9 @@ export async function startLocalAgent(options: LocalAgentOptions): Promise<Local
     sessionTimeoutMs: options.sessionTimeoutMs ?? config.sessionTimeoutMs,
     healing: options.healing,
     failOpen: options.failOpen,
+    rollback: options.rollback,
+    readVariables: options.readVariables,
+    stateFolder: agentStateFolder(),
     overlap: options.overlap,
     name: options.name,
     maxMemoryBytes: options.maxMemoryBytes,

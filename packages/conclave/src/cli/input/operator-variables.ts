@@ -4,7 +4,7 @@ import { warn } from '../terminal/output.ts'
  * The variables with an operator's rights. `conclave hub init` prints them together with the URL for
  * applications, so they often share a file.
  */
-const OPERATOR_VARIABLES = [
+export const OPERATOR_VARIABLES = [
   'CONCLAVE_OPERATOR',
   'CONCLAVE_HUB_KEY',
   'CONCLAVE_HUB_ACCESS',

@@ -11,7 +11,7 @@ import { isRecord } from '../../json.ts'
 import { nodeClock } from '../node-clock.ts'
 import { startListening } from '../node-listener.ts'
 import { exitCodeOf } from '../stop-signal.ts'
-import type { AgentNotice, AgentVerdict, ReplicaReport } from './agent-messages.ts'
+import type { AgentNotice, AgentVerdict, HandOverNotice, ReplicaReport } from './agent-messages.ts'
 
 /** Contains the port and the key of the link. @internal */
 export const AGENT_LINK_VARIABLE = 'CONCLAVE_AGENT_LINK'
@@ -79,6 +79,15 @@ export function onAgentVerdict(listener: (verdict: AgentVerdict | undefined) => 
   return () => void verdictListeners.delete(listener)
 }
 
+const handOverListeners = new Set<(notice: HandOverNotice) => void>()
+
+/** Calls the listener when the agent asks for a handover. Returns a function that removes the listener. @internal */
+export function onHandOverNotice(listener: (notice: HandOverNotice) => void): () => void {
+  handOverListeners.add(listener)
+  void awaitAgentVerdict()
+  return () => void handOverListeners.delete(listener)
+}
+
 function setVerdict(next: AgentVerdict | undefined): void {
   verdict = next
   firstVerdict?.resolve()
@@ -108,6 +117,7 @@ function openLink(): typeof link {
       const notice = decrypt(line, key) as AgentNotice | undefined
       if (notice?.type === 'stop') actOnSigterm()
       if (notice?.type === 'verdict') setVerdict(notice.verdict)
+      if (notice?.type === 'handOver') for (const listener of [...handOverListeners]) listener(notice)
     })
   return write
 }
@@ -130,8 +140,8 @@ export interface AgentLinks {
    * Returns `false` if no process has a link.
    */
   askToEnd(): boolean
-  /** Sends the verdict to each thread that has subscribed, and to later subscribers. */
-  publish(verdict: AgentVerdict): void
+  /** Sends the notice to each thread that has subscribed. Later subscribers get the latest verdict. */
+  publish(notice: Exclude<AgentNotice, { type: 'stop' }>): void
   /** Waits up to `patienceMs` for the last messages of processes that have ended. */
   close(patienceMs: number): Promise<void>
 }
@@ -195,9 +205,9 @@ export async function acceptAgentLinks(handler: AgentLinkHandler): Promise<Agent
       asked = oldest
       return oldest !== undefined
     },
-    publish(next) {
-      published = next
-      for (const socket of subscribers) notify(socket, { type: 'verdict', verdict: next })
+    publish(notice) {
+      if (notice.type === 'verdict') published = notice.verdict
+      for (const socket of subscribers) notify(socket, notice)
     },
     async close(patienceMs) {
       const timer = nodeClock.setTimer(patienceMs, () => sockets.forEach(socket => socket.destroy()))

@@ -29,6 +29,14 @@ export interface InstanceReport {
   readonly state: 'waiting' | 'listed' | 'failing' | 'left'
 }
 
+/** The replica waits or leads in the election of a service, and obeys `handOver`. @internal */
+export interface CandidateReport {
+  readonly type: 'candidate'
+  readonly election: string
+  /** Identifies the candidate to the other replicas. */
+  readonly address: string
+}
+
 /** What a replica tells its agent, over its link or over the IPC channel of a module. @internal */
 export type ReplicaReport =
   /** The agent closes this session when the process dies. The node sends this message again for each new session. */
@@ -52,6 +60,10 @@ export type ReplicaReport =
   | InstanceReport
   /** The sender has gained or lost the lead in the user's election at this path. */
   | { readonly type: 'leading'; readonly election: string; readonly isLeading: boolean }
+  | CandidateReport
+  /** The candidacy has ended. `error` has the name and the code of a rejection, but not its message, which may be secret. */
+  | { readonly type: 'resigned'; readonly election: string; readonly error?: string | undefined }
+  | { readonly type: 'handOverFailed'; readonly election: string }
   /** The program expects its event loop to be blocked for up to this time. */
   | { readonly type: 'mayBlock'; readonly forMs: number }
   /** The sender's event loop is running. Sent every `ALIVE_MS`. */
@@ -78,7 +90,14 @@ export interface AgentVerdict {
   readonly checkIntervalMs?: number | undefined
 }
 
+/** Asks a leader to queue again with a priority, and to hand over to the candidate with the address `to`. @internal */
+export interface HandOverNotice {
+  readonly type: 'handOver'
+  readonly election: string
+  readonly to: string
+}
+
 /** What an agent tells a replica. @internal */
 export type AgentNotice =
   /** Stands in for SIGTERM on Windows. */
-  { readonly type: 'stop' } | { readonly type: 'verdict'; readonly verdict: AgentVerdict }
+  { readonly type: 'stop' } | { readonly type: 'verdict'; readonly verdict: AgentVerdict } | HandOverNotice

@@ -3,7 +3,7 @@ import { withCluster, type ClusterValues } from '../../connecting/with-cluster.t
 import { addConnectionOptions } from '../../input/connection-options.ts'
 import { clusterOption } from '../../input/options.ts'
 import { duration } from '../../input/quantities.ts'
-import { say } from '../../terminal/output.ts'
+import { say, warn } from '../../terminal/output.ts'
 
 interface RestartValues extends ClusterValues {
   readonly name?: string
@@ -28,6 +28,7 @@ export function restartCommand(): Command {
       'after',
       `
 Deploy the new files to each host first. Ctrl-C stops the restart, and the remaining replicas keep running.
+Under 'up --rollback', every host then restores the last good release, as it does after a failure.
 
 Examples:
   $ conclave restart --name web
@@ -41,7 +42,14 @@ async function restart(host: string | undefined, options: RestartValues, command
   checkProgramName(options.name)
   await withCluster(options, command, async (cluster, signal) => {
     const onHost = (name: string): void => say(`Replacing the copies on ${name}`)
-    await cluster.restart({ name: options.name, host, trialMs: options.trial, onHost, signal })
+    await cluster.restart({
+      name: options.name,
+      host,
+      trialMs: options.trial,
+      onHost,
+      onWarning: warn,
+      signal,
+    })
     say('All copies are replaced, and healthy.')
   })
 }

@@ -4,6 +4,7 @@ import { formatEndpoint, forShell, definedOf, messageOf, UsageError, WorkingFold
 import { Command, Option } from 'commander'
 import { auditLogger } from '../../input/access-options.ts'
 import { addConnectionOptions, connectionOf, type ConnectionValues } from '../../input/connection-options.ts'
+import { envFileReader } from '../../input/env-file.ts'
 import { aborted, interruptSignal } from '../../interrupt.ts'
 import { nodeLogger, showNodeWarnings } from '../../../api/local-cluster/node-log.ts'
 import { addNodeOptions, type NodeValues } from '../../input/node-options.ts'
@@ -33,6 +34,7 @@ interface UpOptions extends ConnectionValues, NodeValues, ListenValues {
   readonly freezeTimeout?: number
   readonly overlap: boolean
   readonly failOpen?: true
+  readonly rollback?: true
   readonly dashboardTrust?: DashboardTrust
 }
 
@@ -71,6 +73,10 @@ export function upCommand(): Command {
       '--fail-open',
       'while no replica passes --check, keep the failing replicas and send them requests',
     )
+    .option(
+      '--rollback',
+      "pin the program's folder and variables, and roll a failed restart back on every host",
+    )
     .addOption(dashboardTrustOption())
     .option('--no-overlap', 'during a restart, always stop a replica before starting its replacement')
     .option(
@@ -98,7 +104,8 @@ Examples:
 async function up(program: readonly string[], options: UpOptions, command: Command): Promise<void> {
   const hasProgram = program.length > 0
   if (hasProgram) checkProgramUse(program, command)
-  else if (options.failOpen) throw new UsageError('--fail-open needs a program, after --')
+  else if (options.failOpen ?? options.rollback)
+    throw new UsageError('--fail-open and --rollback need a program, after --')
   const listen = stablePortOf(options, hasProgram)
   const signal = interruptSignal()
   withholdOperatorVariables()
@@ -127,6 +134,7 @@ async function up(program: readonly string[], options: UpOptions, command: Comma
     listen,
     maxMemoryBytes: options.maxMemory && options.maxMemory * 2 ** 20,
     command: hasProgram ? program : undefined,
+    readVariables: envFileReader((options.envFile ?? []).map(file => folder.locate(file))),
     healing: definedOf({ startTimeoutMs: options.startTimeout, maxSilenceMs: options.freezeTimeout }),
     overlap: options.overlap ? undefined : false,
     onSlowStart: problem => sayAt('warn', `A node starts again, because ${problem}`),
@@ -139,7 +147,8 @@ async function up(program: readonly string[], options: UpOptions, command: Comma
     checks: options.check,
     checkIntervalMs: options.checkInterval,
     // These features report through the agent's log. `tellOfNodes` covers the rest.
-    ...((options.name ?? listen ?? options.maxMemory) !== undefined && nodeLogger()),
+    ...((options.name ?? listen ?? options.maxMemory ?? options.failOpen ?? options.rollback) !== undefined &&
+      nodeLogger()),
     ...verboseLogger(command),
     signal,
   })

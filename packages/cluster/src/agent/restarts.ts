@@ -1,0 +1,96 @@
+import type { ZooKeeper } from '@conclave/client'
+import { messageOf, type Logger } from '@conclave/core'
+import { Lock, RECIPE_ROOTS, SharedValue } from '@conclave/recipes'
+import type { ClusterLayout } from '../base/znodes/layout.ts'
+import { isCommitted } from '../base/znodes/restart-record.ts'
+import { decodeRequest, readRestartRecord, type RestartAnswer } from '../operations/fleet/restart-request.ts'
+import type { Replicas } from './replicas.ts'
+
+export interface RestartsOptions {
+  readonly zk: ZooKeeper
+  readonly layout: ClusterLayout
+  readonly agentId: string
+  readonly program: string | undefined
+  readonly replicas: Replicas
+  readonly logger: Logger
+  /** Aborts when the agent begins to close. */
+  readonly signal: AbortSignal
+  readonly onChange: () => void
+}
+
+/** The agent's side of `Cluster.restart`: it takes the requests, learns their outcome, and takes turns with other hosts. */
+export class Restarts {
+  /** The answer to the latest request, for the agent's znode. */
+  answer: RestartAnswer | undefined
+  /** Whether a caller restarts any program of the cluster. */
+  isRequested = false
+  readonly #options: RestartsOptions
+  #servedId: string | undefined
+
+  constructor(options: RestartsOptions) {
+    this.#options = options
+  }
+
+  /** Runs until the signal aborts. */
+  async serve(): Promise<void> {
+    const { zk, layout, agentId, program, replicas, signal, onChange } = this.#options
+    let open: string | undefined
+    let announced: string | undefined
+    replicas.onAnswer = answer => {
+      if (answer.id === this.#servedId) this.answer = answer
+    }
+    signal.addEventListener('abort', () => {
+      if (open !== undefined && this.answer?.id !== open)
+        this.answer = { id: open, problem: 'the agent shuts down' }
+    })
+    for await (const { data } of new SharedValue(zk, layout.restart).observe({ signal })) {
+      const request = decodeRequest(data)
+      const { id, trialMs = 0, commits = false, isCanary = false } = request
+      this.isRequested = data !== null
+      if (id !== open && open !== undefined) {
+        void this.#conclude(open)
+        open = undefined
+      }
+      // The restart may fail before it reaches this host, whose link already names the new release.
+      if (id !== announced && commits && !isCanary && request.program === (program ?? null)) {
+        announced = id
+        replicas.distrustDisk()
+      }
+      if (id !== undefined && id !== this.#servedId && request.agentId === agentId) {
+        open = this.#servedId = id
+        // Callers up to 0.7.0 neither commit nor say whether they restart all hosts.
+        replicas.step({ type: 'restart', id, trialMs, awaitsCommit: commits, isCanary: isCanary || !commits })
+      }
+      onChange()
+    }
+  }
+
+  /** Resolves when this host may stop a replica, and keeps the lock until `release` aborts. Without the lock, it may at once. */
+  async takeTurn(release: AbortSignal): Promise<void> {
+    const { zk, layout, program = '', logger } = this.#options
+    const signal = AbortSignal.any([release, this.#options.signal])
+    try {
+      const lock = new Lock(zk, `${RECIPE_ROOTS.lock}/conclave.rollout.${layout.cluster}.${program}`)
+      const lease = await lock.acquire({ signal })
+      const unlock = (): void => void lease.release().catch(() => {})
+      if (signal.aborted) unlock()
+      else signal.addEventListener('abort', unlock)
+    } catch (error) {
+      if (!signal.aborted)
+        logger.log('warn', 'the agent replaces its replicas without waiting for other hosts', {
+          error: messageOf(error),
+        })
+    }
+  }
+
+  /** The request has ended. Only a restart that this host has passed can have been committed. */
+  async #conclude(id: string): Promise<void> {
+    const { zk, layout, program, replicas, signal } = this.#options
+    const { restartId, phase } = replicas.views.rollout ?? {}
+    const record =
+      restartId === id && phase === 'passed'
+        ? await readRestartRecord({ zk, layout }, program, signal).catch(() => undefined)
+        : undefined
+    replicas.step({ type: 'outcome', id, isCommitted: record !== undefined && isCommitted(record, id) })
+  }
+}

@@ -1,0 +1,88 @@
+// The last part of a successor's trial, if the old replica leads. The old replica queues again with a priority, and hands its
+// elections over to the successor. If the successor fails as leader, the old replica therefore leads again.
+
+import type { ReplicaMachine } from './replica-machine.ts'
+
+/** How long after its first trial a successor may take to become a candidate. */
+export const CANDIDACY_TIMEOUT_MS = 5_000
+
+export interface HandOverEffect {
+  readonly type: 'handOver'
+  readonly replica: ReplicaMachine
+  readonly election: string
+  /** The successor's `CandidateReport.address`. */
+  readonly to: string
+}
+
+export class LeaderTrial {
+  /** Set if an election was not tried. */
+  warning: string | undefined
+  /** `undefined` once the trial is over. */
+  wakeAtMs: number | undefined
+  readonly #old: ReplicaMachine
+  readonly #next: ReplicaMachine
+  readonly #times: { readonly trialMs: number; readonly timeoutMs: number }
+  #phase: 'queueing' | 'handingOver' | 'leading' = 'queueing'
+  /** The elections that the successor has yet to win. */
+  #awaited: readonly string[] = []
+
+  /** `timeoutMs` limits the old leader's drain and handover. */
+  constructor(
+    old: ReplicaMachine,
+    next: ReplicaMachine,
+    times: { readonly trialMs: number; readonly timeoutMs: number },
+    nowMs: number,
+  ) {
+    this.#old = old
+    this.#next = next
+    this.#times = times
+    this.wakeAtMs = nowMs + CANDIDACY_TIMEOUT_MS
+  }
+
+  advance(nowMs: number): readonly HandOverEffect[] {
+    const isLate = nowMs >= (this.wakeAtMs ?? -Infinity)
+    if (this.#phase === 'queueing') return this.#handOver(isLate, nowMs)
+    if (this.#phase === 'handingOver') this.#awaitLead(isLate, nowMs)
+    if (this.#phase === 'leading' && nowMs >= (this.wakeAtMs ?? -Infinity)) this.wakeAtMs = undefined
+    return []
+  }
+
+  #handOver(isLate: boolean, nowMs: number): readonly HandOverEffect[] {
+    const [old, next] = [this.#old.reports, this.#next.reports]
+    const elections = this.#old.isUp ? old.leads : []
+    const isMissing = (election: string): boolean =>
+      old.candidacy(election) !== undefined && next.candidacy(election) === undefined
+    if (!isLate && elections.some(isMissing)) return []
+    const effects = elections.flatMap((election): HandOverEffect[] => {
+      const to = next.candidacy(election)?.address
+      if (old.candidacy(election) === undefined)
+        this.#skip(
+          election,
+          'the old leader is older than 0.8.0, or does not use the lead method of a service',
+        )
+      else if (to === undefined) this.#skip(election, 'its replacement is no candidate')
+      else return [{ type: 'handOver', replica: this.#old, election, to }]
+      return []
+    })
+    this.#awaited = effects.map(({ election }) => election)
+    this.#phase = effects.length === 0 ? 'leading' : 'handingOver'
+    this.wakeAtMs = effects.length === 0 ? undefined : nowMs + this.#times.timeoutMs
+    return effects
+  }
+
+  #awaitLead(isLate: boolean, nowMs: number): void {
+    this.#awaited = this.#awaited.filter(election => {
+      if (this.#next.reports.leads.includes(election)) return false
+      const hasFailed = isLate || this.#old.reports.failedHandOvers.has(election)
+      if (hasFailed) this.#skip(election, 'the old leader could not hand over to its replacement')
+      return !hasFailed
+    })
+    if (this.#awaited.length > 0) return
+    this.#phase = 'leading'
+    this.wakeAtMs = nowMs + this.#times.trialMs
+  }
+
+  #skip(election: string, reason: string): void {
+    this.warning ??= `the new version had no trial as leader of ${election}, because ${reason}`
+  }
+}

@@ -1,0 +1,43 @@
+// The committed restarts of one program, in a child of `fleet`. Only the caller of a restart writes it. Hubs of all releases let
+// agents read there, and releases up to 0.7.0 ignore it.
+
+import { isRecord } from '@conclave/core'
+import type { ClusterLayout } from './layout.ts'
+import { decodeRecord } from './record-format.ts'
+
+/** A committed restart of all present hosts. */
+export interface FullRestart {
+  readonly id: string
+  /** The name of the release's folder. Absent if the hosts name it differently. */
+  readonly folder?: string | undefined
+}
+
+export interface RestartRecord {
+  readonly last?: FullRestart | undefined
+  /** Each host with the ID of its last committed restart, the most recent at the end. */
+  readonly hosts: readonly (readonly [host: string, restartId: string])[]
+}
+
+export function restartRecordPath(layout: ClusterLayout, program: string | undefined): string {
+  return `${layout.fleet}/state${program === undefined ? '' : `-${program}`}`
+}
+
+/** A missing or damaged record has no restarts. Throws `NewerFormatError`. */
+export function decodeRestartRecord(data: Uint8Array | null | undefined, path: string): RestartRecord {
+  const value = decodeRecord(data ?? null, path)
+  const { last, hosts } = isRecord(value) ? value : {}
+  const { id, folder } = isRecord(last) ? last : {}
+  return {
+    last:
+      typeof id === 'string' ? { id, folder: typeof folder === 'string' ? folder : undefined } : undefined,
+    hosts: Array.isArray(hosts) ? hosts.filter(isHostEntry) : [],
+  }
+}
+
+export function isCommitted({ hosts }: RestartRecord, restartId: string): boolean {
+  return hosts.some(([, id]) => id === restartId)
+}
+
+function isHostEntry(value: unknown): value is [string, string] {
+  return Array.isArray(value) && value.length === 2 && value.every(each => typeof each === 'string')
+}

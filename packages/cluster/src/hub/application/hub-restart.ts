@@ -1,0 +1,75 @@
+import type { ZooKeeper } from '@conclave/client'
+import { abortAfter, codeOf, ConclaveError, messageOf, uuid } from '@conclave/core'
+import { commandOptions } from '../../base/tasks/command-options.ts'
+import { ignoring } from '../../base/znodes/ignoring.ts'
+import type { ClusterLayout } from '../../base/znodes/layout.ts'
+import { checkProgramName } from '../../base/znodes/program-records.ts'
+import { isCommitted } from '../../base/znodes/restart-record.ts'
+import { untilFound } from '../../base/znodes/until-answered.ts'
+import type { ClusterRestartOptions } from '../../operations/fleet/restart-fleet.ts'
+import { decodeRequest, readRestartRecord, restartFailed } from '../../operations/fleet/restart-request.ts'
+import { RestartWatch } from '../../operations/fleet/restart-watch.ts'
+import type { RestartNews } from '../protocol/procedures.ts'
+import { ONCE, type HubRequests } from './hub-requests.ts'
+
+/** How long the command waits for a hub that can tell the outcome of an interrupted restart. */
+const LOOK_UP_TIMEOUT_MS = 60_000
+
+/** See `Cluster.restart`. The hub is the caller, so a restart ends when the hub or the tunnel is lost. */
+export async function restartThroughHub(
+  {
+    zk,
+    layout,
+    requests,
+  }: { readonly zk: ZooKeeper; readonly layout: ClusterLayout; readonly requests: HubRequests },
+  given: ClusterRestartOptions,
+): Promise<void> {
+  const { signal, onHost, onWarning, name, restartId: _, ...options } = commandOptions('restart', given)
+  checkProgramName(name)
+  const id = uuid(zk.platform.random)
+  let hubCommits = false
+  const onItem = (news: RestartNews | string): void => {
+    if (typeof news === 'string') return onHost?.(news)
+    hubCommits = true
+    return 'host' in news ? onHost?.(news.host) : onWarning?.(news.warning)
+  }
+  const request = { ...ONCE, signal, onItem }
+  try {
+    await (name === undefined
+      ? requests.ask('restart', [options, id], request)
+      : requests.ask('program.restart', [name, options, id], request))
+  } catch (error) {
+    if (!hubCommits || signal?.aborted === true || codeOf(error) !== 'HUB_UNREACHABLE') throw error
+    await lookUp({ zk, layout }, { id, name, signal }, error)
+  }
+}
+
+/** Resolves if the restart was committed. */
+async function lookUp(
+  znodes: { readonly zk: ZooKeeper; readonly layout: ClusterLayout },
+  { id, name, signal }: { readonly id: string } & Pick<ClusterRestartOptions, 'name' | 'signal'>,
+  cause: unknown,
+): Promise<void> {
+  const { zk, layout } = znodes
+  const late = abortAfter(zk.platform.clock, LOOK_UP_TIMEOUT_MS)
+  const limit = AbortSignal.any([late, signal ?? late])
+  await using watch = new RestartWatch(znodes, id)
+  const hasEnded = async (watcher: () => void): Promise<true | undefined> => {
+    await zk.sync(layout.restart)
+    const request = await zk.getData(layout.restart, { watch: watcher }).catch(ignoring('NO_NODE'))
+    return decodeRequest(request?.data ?? null).id === id ? undefined : true
+  }
+  try {
+    await untilFound(zk, [layout.restart], hasEnded, limit)
+    if (isCommitted(await readRestartRecord(znodes, name, limit), id)) return
+    await watch.start(limit)
+  } catch {
+    signal?.throwIfAborted()
+    throw new ConclaveError(
+      `the outcome of the restart ${id.slice(0, 8)} is unknown, and the status will show what runs: ${messageOf(cause)}`,
+      { code: 'HUB_UNREACHABLE', outcome: 'unknown', cause },
+    )
+  }
+  await watch.untilSettled(limit).catch(() => {})
+  throw restartFailed(`the restart has stopped, because the hub was lost. ${watch.describeResult(name)}`)
+}
