@@ -49,8 +49,6 @@ export interface AgentSettings extends ClusterOptions {
   readonly listen?: StablePortOptions | undefined
   /** Reads the present variables of the program's files. It may throw. @internal */
   readonly readVariables?: (() => Readonly<Record<string, string | undefined>>) | undefined
-  /** The folder in which an agent with `rollback` remembers its releases for its next start. @internal */
-  readonly stateFolder?: string | undefined
   /** The package `conclave` provides the proxy. @internal */
   readonly openStablePort?: OpenStablePort | undefined
 }
@@ -74,7 +72,6 @@ const OPTIONS: OptionNames<AgentOptions & CommandAgentOptions> = {
   failOpen: true,
   rollback: true,
   readVariables: true,
-  stateFolder: true,
   ports: true,
   overlap: true,
   command: true,
@@ -133,13 +130,20 @@ export function checkAgentOptions(options: Partial<AgentOptions & CommandAgentOp
     throw new UsageError("listen needs the Agent of the package 'conclave'")
 }
 
-let defaultOpener: OpenStablePort | undefined
+/** What only the package `conclave` can give an agent. @internal */
+export interface AgentParts {
+  readonly openStablePort: OpenStablePort
+  /** Returns the folder in which an agent with `rollback` remembers its releases for its next start. */
+  readonly stateFolder: () => string
+}
 
-/** The package `conclave` exports this package's `Agent` unchanged, so it registers its proxy here. @internal */
-export function provideStablePort(open: OpenStablePort): void {
-  defaultOpener = open
+export let agentParts: AgentParts | undefined
+
+/** The package `conclave` exports this package's `Agent` unchanged, so it registers its parts here. @internal */
+export function provideAgentParts(parts: AgentParts): void {
+  agentParts = parts
 }
 
 export function stablePortOpenerOf(options: Partial<AgentSettings>): OpenStablePort | undefined {
-  return options.openStablePort ?? defaultOpener
+  return options.openStablePort ?? agentParts?.openStablePort
 }

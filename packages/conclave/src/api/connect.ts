@@ -19,7 +19,7 @@ import { checkedConnect, connectionOfEnvironment } from './settings.ts'
 import { openStablePort } from './stable-port/open-stable-port.ts'
 import { prepareWindows } from './windows/windows-groups.ts'
 
-cluster.provideStablePort(openStablePort)
+cluster.provideAgentParts({ openStablePort, stateFolder: () => join(userDataFolder(), '.agents') })
 prepareWindows()
 
 const SCHEME = 'embedded:'
@@ -186,11 +186,6 @@ export async function startAgent(
     connect,
     env,
   })
-}
-
-/** The folder in which agents remember their releases. */
-export function agentStateFolder(): string {
-  return join(userDataFolder(), '.agents')
 }
 
 /** The same options, whose `logger` may also be a logger of pino. */

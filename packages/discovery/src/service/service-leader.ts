@@ -9,7 +9,7 @@ import { senderOf } from './leader-address.ts'
 import type { OwnReadiness } from './own-readiness.ts'
 import type { ServicePaths } from './ready-candidates.ts'
 import type { ServiceLeadOptions } from './service.ts'
-import { Term, type Work } from './term.ts'
+import type { Term, Work } from './term.ts'
 
 interface Candidacy {
   readonly address: Address

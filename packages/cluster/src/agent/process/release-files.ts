@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, realpathSync, renameSync, writeFileSync } from 'node:fs'
-import { basename, join, sep } from 'node:path'
+import { basename, dirname, join, sep } from 'node:path'
 import { isRecord, messageOf, parseJson, WorkingFolder, type Logger } from '@conclave/core'
 import type { FullRestart } from '../../base/znodes/restart-record.ts'
-import type { AgentOptions, CommandAgentOptions } from '../agent-options.ts'
+import { agentParts, type AgentOptions, type CommandAgentOptions } from '../agent-options.ts'
 import { haveSameVariables, type Release } from '../supervisor/release.ts'
 import { isCommand } from './node-process.ts'
 
@@ -26,13 +26,13 @@ export class ReleaseFiles {
   readonly #memoryFile: string | undefined
 
   constructor(options: AgentOptions | CommandAgentOptions, cluster: string, logger: Logger) {
-    const { rollback = false, name = '', stateFolder } = options
+    const { rollback = false, name = '' } = options
     const key = createHash('sha256').update([cluster, name, this.folder.path].join('\n')).digest('hex')
     this.#options = options
     this.#logger = logger
     this.#variables = options.readVariables?.() ?? {}
-    if (rollback && stateFolder !== undefined)
-      this.#memoryFile = join(stateFolder, `${key.slice(0, 16)}.json`)
+    if (rollback && agentParts !== undefined)
+      this.#memoryFile = join(agentParts.stateFolder(), `${key.slice(0, 16)}.json`)
   }
 
   /**
@@ -48,6 +48,11 @@ export class ReleaseFiles {
   onDisk(): Release {
     const { path } = this.folder
     return this.#releaseAt(existsSync(path) ? realpathSync(path) : path)
+  }
+
+  /** Whether the release's folder still exists. */
+  has({ path }: Release): boolean {
+    return existsSync(path)
   }
 
   /** Returns the release for a restart, or the reason why there is none. */
@@ -103,7 +108,7 @@ export class ReleaseFiles {
     paths.delete(good.path)
     const memory: Memory = { good: good.path, rejected: [...paths].slice(-MAX_REJECTED) }
     try {
-      mkdirSync(this.#options.stateFolder!, { recursive: true, mode: 0o700 })
+      mkdirSync(dirname(file), { recursive: true, mode: 0o700 })
       const temporary = `${file}.${process.pid}`
       writeFileSync(temporary, JSON.stringify({ format: 1, ...memory }), { mode: 0o600, flush: true })
       renameSync(temporary, file)

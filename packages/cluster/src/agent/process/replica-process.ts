@@ -1,4 +1,3 @@
-import { existsSync } from 'node:fs'
 import {
   acceptAgentLinks,
   AGENT_LINK_VARIABLE,
@@ -181,7 +180,7 @@ export class ReplicaProcess {
     const { files, logger } = this.#context
     const { release, isInstalled } = this.#replica
     if (release !== undefined) {
-      if (existsSync(release.path)) return release.path
+      if (files.has(release)) return release.path
       if (!isInstalled) throw new Error(`the folder ${release.path} of its release is gone`)
       logger.log('warn', 'the folder of the pinned release is gone, so the agent starts the files on disk', {
         folder: release.path,

@@ -20,7 +20,6 @@ import type { ScheduleDefinition, Schedules } from '../../schedules/schedules.ts
 import { ClusterNetwork } from '../../base/secret/cluster-network.ts'
 import { encodeInput } from '../../base/tasks/job-input.ts'
 import type { FleetTarget } from '../../base/znodes/fleet-records.ts'
-import { checkProgramName } from '../../base/znodes/program-records.ts'
 import { fileChunks } from '../protocol/file-chunks.ts'
 import type { Procedures } from '../protocol/procedures.ts'
 import type { HubConnection } from './hub-connection.ts'

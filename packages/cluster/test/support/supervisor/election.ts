@@ -1,3 +1,4 @@
+/* oxlint-disable import/no-cycle -- The parts of the model refer to each other. */
 import { assert } from '@conclave/core'
 import { HandoverMachine } from '../../../../discovery/src/service/handover-machine.ts'
 import type { SimulatedProcess } from './process.ts'

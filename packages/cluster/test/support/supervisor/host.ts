@@ -1,3 +1,4 @@
+/* oxlint-disable import/no-cycle -- The parts of the model refer to each other. */
 import { assert } from '@conclave/core'
 import type { NodeExit } from '../../../src/agent/process/node-process.ts'
 import { ReplicaViews } from '../../../src/agent/replica-views.ts'

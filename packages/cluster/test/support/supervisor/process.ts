@@ -1,3 +1,4 @@
+/* oxlint-disable import/no-cycle -- The parts of the model refer to each other. */
 import { ALIVE_MS, type AgentVerdict, type InstanceReport, type ReplicaReport } from '@conclave/core'
 import { HealthMachine } from '../../../../discovery/src/health/health-machine.ts'
 import type { Readiness } from '../../../../discovery/src/service/handover-machine.ts'

@@ -1,6 +1,7 @@
 // Three hosts in virtual time. The supervisors, their views, the health thresholds and the handover rule are the real ones.
 // The processes, the servers' znodes and the caller of a restart are models.
 
+/* oxlint-disable import/no-cycle -- The parts of the model refer to each other. */
 import { assert } from '@conclave/core'
 import type { RestartRecord } from '../../../src/base/znodes/restart-record.ts'
 import { withRestart } from '../../../src/operations/fleet/releases.ts'

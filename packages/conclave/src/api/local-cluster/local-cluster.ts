@@ -14,13 +14,12 @@ import {
 } from '@conclave/core'
 import { checkServerFolder, EmbeddedEngine } from '@conclave/launcher'
 import { readClientConfig } from '../client-config.ts'
-import { agentStateFolder, resolveTarget } from '../connect.ts'
+import { resolveTarget } from '../connect.ts'
 import { builtModule } from '../../built-module.ts'
 import { checkOfCopy } from '../parse-check.ts'
 import { startUntilUp } from './start-until-up.ts'
 import { checkPortRange } from '../port-range.ts'
 import { CLIENT_CONFIG_VARIABLE, CONNECT_VARIABLE, variable } from '../settings.ts'
-import { openStablePort } from '../stable-port/open-stable-port.ts'
 import type { NodeExports } from './node-exports.ts'
 import { nodeLogger } from './node-log.ts'
 import type { NodeArguments } from './node-main.ts'
@@ -234,12 +233,10 @@ export async function startLocalAgent(options: LocalAgentOptions): Promise<Local
     failOpen: options.failOpen,
     rollback: options.rollback,
     readVariables: options.readVariables,
-    stateFolder: agentStateFolder(),
     overlap: options.overlap,
     name: options.name,
     maxMemoryBytes: options.maxMemoryBytes,
     listen: options.listen,
-    openStablePort,
     logger: options.logger,
   })
   const close = (): Promise<void> => agent.close()
