@@ -142,7 +142,7 @@ export class Replicas {
         return void this.#closePort()
       case 'openPort':
         this.#openings++
-        return stablePort()?.resumeListening()
+        return stablePort()?.resumeListening?.()
       case 'decided':
         logger.log('info', `healer: ${effect.decision} at place ${effect.place}: ${effect.reason}`)
         return this.events.emit('decision', effect)

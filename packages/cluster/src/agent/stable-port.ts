@@ -33,9 +33,9 @@ export interface StablePort {
    * Refuses new connections and ends keep-alive. Resolves within 2 s, once no connection can bring another request, or at
    * `resumeListening`. Keep the replicas routed until then. Open requests continue.
    */
-  stopListening(): Promise<void>
+  stopListening(): Promise<void> | void
   /** Accepts connections again. If the bind fails, the port logs that and keeps trying. */
-  resumeListening(): void
+  resumeListening?(): void
   close(): Promise<void>
 }
 
