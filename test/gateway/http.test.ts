@@ -278,7 +278,7 @@ test('read-only - the gateway says so, and refuses every change', async () => {
 test('errors - a wrong parameter is named in one line', async () => {
   const response = await api('/jobs?task=double&attempts=0', { method: 'POST', body: '1' })
   expect(await response.json()).toMatchObject({
-    detail: expect.stringMatching(/^attempts: .*>=1$/) as string,
+    detail: 'attempts: must be at least 1',
   })
 })
 
