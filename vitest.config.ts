@@ -1,4 +1,5 @@
 import { availableParallelism } from 'node:os'
+import { fileURLToPath } from 'node:url'
 import { defineConfig } from 'vitest/config'
 import { NEEDS } from './scripts/needs.mjs'
 import { readSources } from './scripts/test/sources.mjs'
@@ -30,7 +31,7 @@ function settingsOf(name: string) {
   return {
     name,
     include: files.filter(file => projectOf(file) === name).map(({ path }) => path),
-    runner: 'scripts/test/runner.mjs',
+    runner: fileURLToPath(new URL('scripts/test/runner.mjs', import.meta.url)),
     // Node.js loads compiled code itself, which is faster than Vite.
     server: {
       deps: {
@@ -50,6 +51,40 @@ function settingsOf(name: string) {
 // run from TypeScript, so they use `dist`, as users do.
 const conditions = ['@conclave/source', 'node', 'import', 'default']
 
+const projects = [
+  {
+    resolve: { conditions },
+    ssr: { resolve: { conditions, externalConditions: conditions } },
+    test: {
+      ...settingsOf('unit'),
+      globalSetup: 'scripts/test/bundle-tests.mjs',
+      setupFiles: 'test/support/seed-properties.ts',
+      // A pure unit test owns no port and no process: one worker for many files is five times faster.
+      isolate: false,
+    },
+  },
+  // A new worker costs a second. But a shard's files vary, and a leak between two of them would be hard to repeat.
+  { test: { ...settingsOf('system'), isolate: tier !== 'quick' } },
+  { test: { ...settingsOf('alone'), maxWorkers: 1, sequence: { groupOrder: 1 } } },
+]
+
+/** `scripts/test/previous-release.mjs` names a checkout of that release, and its selected tests. */
+function previousProjects({ folder, files: paths }: { folder: string; files: string[] }) {
+  return ['system', 'alone'].map((name, groupOrder) => ({
+    test: {
+      ...settingsOf(name),
+      root: folder,
+      include: paths.filter(path => projectOf({ path, text: '' }) === name),
+      // Each run has a new folder, so a cache would only grow.
+      experimental: { fsModuleCache: false },
+      sequence: { groupOrder },
+      ...(name === 'alone' && { maxWorkers: 1 }),
+    },
+  }))
+}
+
+const previous = process.env.CONCLAVE_PREVIOUS_TESTS
+
 export default defineConfig({
   test: {
     // More workers than cores starve the tests' servers, and sessions expire.
@@ -61,21 +96,6 @@ export default defineConfig({
         description: `Requires ${requires}.`,
       })),
     ],
-    projects: [
-      {
-        resolve: { conditions },
-        ssr: { resolve: { conditions, externalConditions: conditions } },
-        test: {
-          ...settingsOf('unit'),
-          globalSetup: 'scripts/test/bundle-tests.mjs',
-          setupFiles: 'test/support/seed-properties.ts',
-          // A pure unit test owns no port and no process: one worker for many files is five times faster.
-          isolate: false,
-        },
-      },
-      // A new worker costs a second. But a shard's files vary, and a leak between two of them would be hard to repeat.
-      { test: { ...settingsOf('system'), isolate: tier !== 'quick' } },
-      { test: { ...settingsOf('alone'), maxWorkers: 1, sequence: { groupOrder: 1 } } },
-    ],
+    projects: previous === undefined ? projects : previousProjects(JSON.parse(previous)),
   },
 })

@@ -2,7 +2,8 @@
 //
 //   npm test                     lint, and the tier `quick`
 //   npm test -- --ci             adds the tier `ci`, and one shard of the tier `full`
-//   npm test -- --full           adds both tiers whole
+//   npm test -- --full           adds both tiers whole, and the tests of the previous release
+//   npm test -- --previous ...   only the tests of the previous release, or those that the further arguments select
 //   npm test -- --shard N        only that shard
 //   npm test -- FILE [OPTIONS]   only Vitest, with the tests of all tiers
 
@@ -10,6 +11,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { changedFiles, checkFormat, lint } from './test/checks.mjs'
+import { runPreviousTests } from './test/previous-release.mjs'
 import { runVitest } from './test/run-vitest.mjs'
 import { readSources } from './test/sources.mjs'
 import { drawFrom, SHARDS } from './test/tiers.mjs'
@@ -50,14 +52,18 @@ function stagesOf(args) {
     { name: 'format', run: () => checkFormat(paths) },
     tier('quick'),
   ]
+  const previous = words => ({ name: 'tests of the previous release', run: () => runPreviousTests(words) })
   const line = args.join(' ')
   if (line === '') return quick(changedFiles())
   if (line === '--ci') return [...quick(['.']), tier('ci'), shard(drawn.shard)]
-  if (line === '--full') return [...quick(['.']), tier('ci'), tier('full')]
+  if (line === '--full') return [...quick(['.']), tier('ci'), tier('full'), previous([])]
+  if (args[0] === '--previous') return [previous(args.slice(1))]
   if (!args.some(word => /^--(ci$|full$|shard)/.test(word)))
     return [{ name: 'tests', run: () => runVitest(args) }]
   const number = Number(/^--shard[ =](\d+)$/.exec(line)?.[1])
   if (number >= 1 && number <= SHARDS) return [shard(number)]
-  console.error(`usage: npm test -- [--ci | --full | --shard 1..${SHARDS} | FILE... [OPTIONS OF VITEST]]`)
+  console.error(
+    `usage: npm test -- [--ci | --full | --shard 1..${SHARDS} | [--previous] FILE... [OPTIONS OF VITEST]]`,
+  )
   return process.exit(2)
 }

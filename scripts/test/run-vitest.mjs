@@ -8,8 +8,11 @@ import { tierOf } from './tiers.mjs'
 const SLOWEST_FILES = 10
 const isLinuxCi = process.platform === 'linux' && !['', 'false', undefined].includes(process.env.CI)
 
-/** Runs the tests of one tier, or else of all tiers. Returns how many passed, and one line for each failure. */
-export function runVitest(args, { tier, shard, env } = {}) {
+/**
+ * Runs the tests of one tier, or else of all tiers. Returns how many passed, and one line for each failure.
+ * `folder` is the checkout that has the tests. The tests in `expected` must fail.
+ */
+export function runVitest(args, { tier, shard, env, folder = root, expected = [] } = {}) {
   const report = join(root, '.cache', `test-report-${tier ?? process.pid}.json`)
   const flags = ['--allowOnly=false', '--reporter=default', '--reporter=json', `--outputFile.json=${report}`]
   rmSync(report, { force: true })
@@ -22,23 +25,25 @@ export function runVitest(args, { tier, shard, env } = {}) {
       stdio: 'inherit',
     },
   )
-  const files = readReport(report, tier)
+  const files = readReport(report, tier, folder)
   if (tier === undefined) rmSync(report, { force: true })
   printSlowest(files)
   printLeftOut(files)
   const isFiltered = args.some(word => /^(-t|--test-?name|--tags-?filter|--bail)|:\d+$/i.test(word))
-  const failures = files.flatMap(file => failuresOf(file, isFiltered))
-  if (status !== 0 && failures.length === 0) failures.push(`vitest: exit code ${status}, see above`)
+  const failures = files.flatMap(file => failuresOf(file, isFiltered, expected))
+  const hasFailedFile = files.some(file => file.status === 'failed')
+  if (status !== 0 && failures.length === 0 && !hasFailedFile)
+    failures.push(`vitest: exit code ${status}, see above`)
   return {
     passed: files.flatMap(file => file.tests).filter(test => test.status === 'passed').length,
     failures,
   }
 }
 
-function readReport(report, tier) {
+function readReport(report, tier, folder) {
   if (!existsSync(report)) return []
   return JSON.parse(readFileSync(report, 'utf8')).testResults.map(file => {
-    const path = relative(root, file.name).replaceAll(sep, '/')
+    const path = relative(folder, file.name).replaceAll(sep, '/')
     const tests = file.assertionResults.filter(
       ({ tags }) => tier === undefined || tierOf(path, tags) === tier,
     )
@@ -46,7 +51,12 @@ function readReport(report, tier) {
   })
 }
 
-function failuresOf({ path, tests, status, message }, isFiltered) {
+/** Returns one line for each unexpected result in a file. */
+export function failuresOf({ path, tests, status, message }, isFiltered, expected = []) {
+  const titles = expected.filter(({ file }) => file === path).map(({ test }) => test)
+  const stale = titles.filter(title =>
+    tests.every(test => test.fullName !== title || test.status === 'passed'),
+  )
   const failed = tests.filter(test => test.status === 'failed')
   if (status === 'failed' && failed.length === 0) return [`${path}: ${oneLine(message || 'see above')}`]
   // A skipped test proves nothing. Only a filter on the command line or a missing need excuses it.
@@ -54,7 +64,10 @@ function failuresOf({ path, tests, status, message }, isFiltered) {
     test => !['passed', 'failed'].includes(test.status) && !isFiltered && !isExcused(test),
   )
   return [
-    ...failed.map(test => `${path}: "${test.fullName}": ${oneLine(test.failureMessages[0])}`),
+    ...stale.map(title => `${path}: "${title}" is listed as an expected difference, but does not fail`),
+    ...failed
+      .filter(test => !titles.includes(test.fullName))
+      .map(test => `${path}: "${test.fullName}": ${oneLine(test.failureMessages[0])}`),
     ...skipped.map(test => `${path}: "${test.fullName}" was ${test.status}`),
   ]
 }

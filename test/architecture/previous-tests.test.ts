@@ -1,0 +1,31 @@
+// @module-tag quick
+
+import { expect, test } from 'vitest'
+import { publicTests } from '../../scripts/test/public-tests.mjs'
+import { failuresOf } from '../../scripts/test/run-vitest.mjs'
+
+const RECORD = '/** client.ZooKeeper conclave.ZooKeeper out */ interface ZooKeeper {}'
+
+test('previous tests - are selected if they and their helpers use only public names', () => {
+  const sources = Object.entries({
+    'test/hub/public.test.ts': "import { ZooKeeper as Client, type Hidden } from 'conclave'; run('./ok.mjs')",
+    'test/hub/ok.mjs': "import { ZooKeeper } from '@conclave/client'",
+    'test/hub/name.test.ts': "import { shutdownOf } from '@conclave/client'",
+    'test/hub/helper.test.ts': "import { rig } from '../support/rig.ts'",
+    'test/support/rig.ts': "import { rig } from '../../packages/cluster/dist/rig.js'",
+    'test/docs/guide.test.ts': '',
+  })
+  expect(publicTests(new Map(sources), RECORD)).toEqual(['test/hub/public.test.ts'])
+})
+
+test('previous tests - only a listed test may fail, and it must fail', () => {
+  const tests = Object.entries({ listed: 'failed', unlisted: 'failed', mended: 'passed' }).map(
+    ([fullName, status]) => ({ fullName, status, tags: [], failureMessages: ['no'] }),
+  )
+  const expected = ['listed', 'mended', 'gone'].map(title => ({ file: 'a', test: title }))
+  expect(failuresOf({ path: 'a', tests, status: 'failed' }, false, expected)).toEqual([
+    'a: "mended" is listed as an expected difference, but does not fail',
+    'a: "gone" is listed as an expected difference, but does not fail',
+    'a: "unlisted": no',
+  ])
+})
