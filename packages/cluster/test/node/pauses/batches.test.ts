@@ -50,11 +50,15 @@ test('batches - become full again after a small batch', () =>
 test.for([
   ['uses no timeout', 500, { timeoutMs: 1_000 }, 'done'],
   ['leaves the timeout in force', 60_000, { timeoutMs: 1_000 }, 'TaskTimeoutError'],
-  ['ends at the deadline', 0, { expiresInMs: 2_000 }, 'TaskExpiredError'],
-])('batches - the wait for a turn %s', ([, runMs, options, end]) =>
+  ['ends at the deadline under an explicit concurrency', 0, { expiresInMs: 2_000 }, 'TaskExpiredError', 1],
+  ['ends before the deadline by default', 0, { expiresInMs: 2_000 }, 'done'],
+])('batches - the wait for a turn %s', ([, runMs, options, end, concurrency]) =>
   story(async ({ world, queue }) => {
     const [seen, started] = [[], []]
-    const worker = await queue.work(batched(([ms]) => (seen.push(ms), world.sleep(ms))))
+    const worker = await queue.work(
+      batched(([ms]) => (seen.push(ms), world.sleep(ms))),
+      { concurrency },
+    )
     worker.on('started', ({ input }) => started.push(input))
     await queue.add('save', 5_000)
     await world.sleep(100)
@@ -63,6 +67,22 @@ test.for([
     expect(await endsOf([await queue.add('save', 1, { expiresInMs: 10_000 })])).toEqual(['done'])
     expect(started).toEqual([5_000, runMs, 1])
     expect(seen).toEqual(end === 'TaskExpiredError' ? [5_000, 1] : started)
+  }),
+)
+
+test.for([
+  [undefined, ['done', 'done', 'done', 'done']],
+  [1, ['done', 'TaskExpiredError', 'TaskExpiredError', 'TaskExpiredError']],
+])('batches - of 3 s with concurrency %s end tasks that arrive 250 ms apart as %j', ([concurrency, ends]) =>
+  story(async ({ world, queue }) => {
+    await queue.work(
+      batched(() => world.sleep(3_000)),
+      { concurrency },
+    )
+    const tasks = []
+    for (let n = 0; n < 4; n++, await world.sleep(250))
+      tasks.push(await queue.add('save', n, { expiresInMs: 1_000 }))
+    expect(await endsOf(tasks)).toEqual(ends)
   }),
 )
 
