@@ -16,6 +16,10 @@ export const AREAS = {
   handlers: ['cluster/src/node/handlers'],
   store: ['cluster/src/storage/store'],
   backup: ['cluster/src/operations/backup'],
+  supervisor: ['replica', 'rollout', 'release', 'supervisor']
+    .map(name => `${name}-machine`)
+    .concat('replacement', 'repairs', 'leader-trial')
+    .map(name => `cluster/src/agent/supervisor/${name}.ts`),
   access: ['core/src/platform/access', 'gateway/src/http/access.ts', 'gateway/src/http/scopes.ts'],
 }
 /** It has no mutants, but its loop must end with a failed run. Otherwise each such run costs a new process. */

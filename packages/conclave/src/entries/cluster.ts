@@ -38,6 +38,7 @@ export {
   type CopyInfo,
   type ReleaseInfo,
   type RolloutInfo,
+  type RunningRelease,
   type ConnectionOptions,
   CorruptJobError,
   CorruptQueueError,

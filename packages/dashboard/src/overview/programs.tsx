@@ -34,6 +34,7 @@ export function Programs({ view }: { readonly view: ClusterView }): JSX.Element 
 
 function ProgramPicture(program: Program): JSX.Element {
   const { name, target, ready, desired, restarts, memoryBytes, cpu = 0, copies, lastFailure } = program
+  const { rollout, releases = [] } = program
   const { isBusy, failure, act } = useAction()
   const { ask, dialog } = useConfirmation()
   return (
@@ -51,8 +52,15 @@ function ProgramPicture(program: Program): JSX.Element {
             <b>{host}</b>
             <ul>
               {own.map((copy, index) => (
-                <li key={index} data-state={labelsOf(copy)[0]} title={copy.name}>
+                <li
+                  key={index}
+                  data-state={labelsOf(copy)[0]}
+                  title={[copy.name, copy.release].filter(Boolean).join(', ')}
+                >
                   <span>{copy.place}</span> {labelsOf(copy).join(', ')}
+                  {(releases.length > 1 || rollout !== undefined) &&
+                    copy.release !== undefined &&
+                    `, ${copy.release}`}
                 </li>
               ))}
             </ul>
@@ -60,6 +68,14 @@ function ProgramPicture(program: Program): JSX.Element {
         ))}
         {copies.length === 0 && <div class="note">No copy runs.</div>}
       </div>
+      {rollout !== undefined ? (
+        <p class="note">
+          The restart has {rollout.phase === 'rollingBack' ? 'rolled back' : 'replaced'}{' '}
+          {number(rollout.replaced)} of {count(rollout.total, 'replica')}.
+        </p>
+      ) : (
+        releases.length === 1 && <p class="note">Release: {releases[0]!.label}</p>
+      )}
       {program.notReady?.map(
         ({ host, place, condition, problem }, index) =>
           condition === 'unready' && (

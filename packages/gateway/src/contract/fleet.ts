@@ -8,6 +8,21 @@ export const FleetTarget = z
   })
   .refine(({ min, max }) => min <= max, 'the minimum is above the maximum')
 
+export const Release = z.object({
+  folder: z.string().describe('The name of the working folder, after resolving links.'),
+  restartId: z.string().optional().describe('The restart that has deployed it.'),
+  isCanary: z.boolean().optional().describe('The restart has covered only some hosts.'),
+})
+
+export const Rollout = z.object({
+  restartId: z.string(),
+  phase: z
+    .enum(['replacing', 'passed', 'rollingBack'])
+    .describe('A host that has `passed` waits for the others.'),
+  replaced: z.int().describe('How many replicas run the new release, or in a rollback the old one.'),
+  total: z.int(),
+})
+
 export const Copy = z.object({
   name: z.string().describe('The id of its node. Other copies are named after their place.'),
   place: z.int().describe('Its number on its host, from 0.'),
@@ -16,7 +31,7 @@ export const Copy = z.object({
     .string()
     .optional()
     .describe(
-      'Like `state`, but `unready` or `trial` for a replica that is up and not ready. Only in the HTTP API.',
+      'Like `state`, but `unready` or `trial` for a replica that is up and not ready. Absent in `status --json`.',
     ),
   isOnTrial: z.boolean().optional().describe('It is up, but runs beside the replica that it will replace.'),
   isNode: z.boolean().describe('Whether it has joined the cluster.'),
@@ -30,6 +45,7 @@ export const Copy = z.object({
     .readonly()
     .optional()
     .describe('The paths of up to eight elections that it leads.'),
+  release: Release.optional().describe('Absent up to 0.7.0, and without a process.'),
 })
 
 /** The agents of a cluster, and the desired state of its nodes. */
@@ -54,6 +70,11 @@ export const Fleet = z.object({
         .boolean()
         .optional()
         .describe('Whether its copies have other work than tasks, so that a drain stops them.'),
+      rollsBack: z
+        .boolean()
+        .optional()
+        .describe('Whether it rolls a failed restart back. Absent up to 0.7.0.'),
+      rollout: Rollout.optional().describe('Present while a restart or a rollback runs on this host.'),
     }),
   ),
 })

@@ -1,5 +1,5 @@
 import { z } from 'zod'
-import { Copy, FleetTarget } from './fleet.ts'
+import { Copy, FleetTarget, Release, Rollout } from './fleet.ts'
 
 const Count = z.int().min(0)
 
@@ -23,7 +23,9 @@ export const Program = z.object({
   problem: z
     .string()
     .optional()
-    .describe('Describes a crash loop, a lasting shortfall, or that all replicas are unready.'),
+    .describe(
+      'Describes a crash loop, a lasting shortfall, mixed releases, or that all replicas are unready.',
+    ),
   notReady: z
     .array(
       Copy.pick({ place: true, problem: true }).extend({
@@ -34,6 +36,12 @@ export const Program = z.object({
     .readonly()
     .optional()
     .describe('Up to 20 replicas that are up but do not count as ready. Absent if there are none.'),
+  releases: z
+    .array(Release.extend({ label: z.string(), replicas: Count, hosts: z.array(z.string()).readonly() }))
+    .readonly()
+    .optional()
+    .describe('Up to 20 releases that its replicas run, the most common first.'),
+  rollout: Rollout.optional().describe('The progress of a restart or a rollback on all hosts.'),
 })
 export type Program = z.infer<typeof Program>
 
@@ -45,6 +53,7 @@ export const ProgramView = Program.extend({
   copies: z.array(
     Copy.pick({ name: true, place: true, state: true, condition: true }).extend({
       host: z.string(),
+      release: z.string().optional().describe('The name of its folder, and its restart.'),
       isLeading: z.boolean().describe('Whether it leads one of your elections.'),
     }),
   ),

@@ -12,13 +12,24 @@ export function programMetrics(programs: readonly Program[] = []): readonly Metr
     ...each,
     name: each.name ?? UNNAMED,
     failing: Number(each.problem !== undefined),
+    releases: each.releases?.length,
+    restarting: Number(each.rollout !== undefined),
   }))
   const labelOf = boundedLabel(
     rows.map(({ name }) => name),
     MAX_PROGRAMS,
   )
   const each = (
-    field: 'desired' | 'ready' | 'failing' | 'restarts' | 'failures' | 'memoryBytes' | 'cpu',
+    field:
+      | 'desired'
+      | 'ready'
+      | 'failing'
+      | 'releases'
+      | 'restarting'
+      | 'restarts'
+      | 'failures'
+      | 'memoryBytes'
+      | 'cpu',
   ): Sample[] =>
     sumBy(
       rows.filter(row => row[field] !== undefined),
@@ -28,6 +39,8 @@ export function programMetrics(programs: readonly Program[] = []): readonly Metr
     gauge('conclave_program_desired_copies', 'Copies that should run.', each('desired')),
     gauge('conclave_program_ready_copies', 'Copies that are up and healthy.', each('ready')),
     gauge('conclave_program_failing', '1 during a crash loop or a lasting shortfall.', each('failing')),
+    gauge('conclave_program_releases', 'Different releases that its replicas run.', each('releases')),
+    gauge('conclave_program_restarting', '1 during a restart or a rollback.', each('restarting')),
     counter(
       'conclave_program_restarts_total',
       'Copies that were replaced, for any reason.',

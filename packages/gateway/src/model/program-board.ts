@@ -1,4 +1,4 @@
-import { replicaConditionOf, type ClusterStatus } from '@conclave/cluster'
+import { describeRelease, replicaConditionOf, type ClusterStatus } from '@conclave/cluster'
 import type { ProgramView } from '../contract/programs.ts'
 
 /** Every client gets the whole list after each change. */
@@ -32,6 +32,7 @@ export class ProgramBoard {
           state: copy.state,
           condition: replicaConditionOf(copy),
           host: copy.host,
+          release: copy.release && describeRelease(copy.release),
           isLeading: copy.leads !== undefined,
         })),
         events: events.slice(-MAX_EVENTS),

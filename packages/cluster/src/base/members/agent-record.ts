@@ -15,7 +15,7 @@ export interface ReleaseInfo {
   readonly isCanary?: boolean | undefined
 }
 
-/** The progress of a restart on one host. */
+/** The progress of a restart. */
 export interface RolloutInfo {
   readonly restartId: string
   /** `passed`: all replicas of this host are replaced, and it waits for the other hosts. */

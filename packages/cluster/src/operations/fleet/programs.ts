@@ -1,7 +1,8 @@
 import { UsageError } from '@conclave/core'
-import type { CopyInfo, ProgramHealth } from '../../base/members/agent-record.ts'
+import type { CopyInfo, ProgramHealth, RolloutInfo } from '../../base/members/agent-record.ts'
 import type { FleetSettings, FleetTarget } from '../../base/znodes/fleet-records.ts'
 import type { ProgramRecord } from '../../base/znodes/program-records.ts'
+import { rolloutOf, runningReleases, type RunningRelease } from './releases.ts'
 import { replicaConditionOf } from './replica-condition.ts'
 import type { ListedAgent } from './shares.ts'
 
@@ -22,9 +23,14 @@ export interface ProgramInfo extends ProgramHealth {
         readonly problem?: string | undefined
       }[]
     | undefined
+  /** Up to 20 releases that its replicas run, the most common first. Absent if there are none, and for nodes of task modules. */
+  readonly releases?: readonly RunningRelease[] | undefined
+  /** The progress of a restart or a rollback on all hosts. */
+  readonly rollout?: RolloutInfo | undefined
 }
 
 const MAX_NOT_READY = 20
+const MAX_RELEASES = 20
 
 /** This many failures of one replica are a crash loop. */
 export const CRASH_LOOP_FAILURES = 3
@@ -43,6 +49,8 @@ export function programsOf(
     if (own.length === 0 && target === null) return []
     const total = totalOf(own, target?.min ?? 0, settings.drained)
     const notReady = notReadyOf(own)
+    const releases = runningReleases(own.filter(({ runsService }) => runsService)).slice(0, MAX_RELEASES)
+    const rollout = rolloutOf(own, total.desired)
     return {
       name,
       target,
@@ -50,6 +58,8 @@ export function programsOf(
       ...total,
       problem: total.problem ?? outageOf(total, notReady),
       ...(notReady.length > 0 && { notReady }),
+      ...(releases.length > 0 && { releases }),
+      ...(rollout !== undefined && { rollout }),
     }
   })
 }

@@ -1,6 +1,6 @@
 // The rules by which hosts and callers compare and record releases.
 
-import type { ReleaseInfo } from '../../base/members/agent-record.ts'
+import type { ReleaseInfo, RolloutInfo } from '../../base/members/agent-record.ts'
 import type { RestartRecord } from '../../base/znodes/restart-record.ts'
 import type { ListedAgent } from './shares.ts'
 
@@ -19,19 +19,50 @@ export function releasesOf({ copies }: ListedAgent): readonly ReleaseInfo[] {
   )
 }
 
+/** A release with the replicas that run it. */
+export interface RunningRelease extends ReleaseInfo {
+  /** The folder and the start of the restart ID, as views show them. */
+  readonly label: string
+  readonly replicas: number
+  readonly hosts: readonly string[]
+}
+
+/** Groups the replicas that are up by their release, the most common first. Agents up to 0.7.0 report none. */
+export function runningReleases(agents: readonly ListedAgent[]): readonly RunningRelease[] {
+  const groups = new Map<string, RunningRelease>()
+  for (const agent of agents)
+    for (const release of releasesOf(agent)) {
+      const label = describeRelease(release)
+      const { replicas = 0, hosts = [] } = groups.get(label) ?? {}
+      groups.set(label, {
+        ...release,
+        label,
+        replicas: replicas + 1,
+        hosts: [...new Set([...hosts, agent.host])],
+      })
+    }
+  return [...groups.values()].sort((a, b) => b.replicas - a.replicas)
+}
+
 /** Returns a sentence such as `Now 4 replicas run v41 on a, b; 2 replicas run v42 on c`. */
 export function describeRunning(agents: readonly ListedAgent[]): string {
-  const hostsByRelease = new Map<string, string[]>()
-  for (const { host, copies } of agents)
-    for (const { state, release } of copies) {
-      const text = release === undefined ? 'an unknown release' : describeRelease(release)
-      if (state === 'up') hostsByRelease.set(text, [...(hostsByRelease.get(text) ?? []), host])
-    }
-  const parts = [...hostsByRelease].map(
-    ([text, hosts]) =>
-      `${hosts.length === 1 ? '1 replica runs' : `${hosts.length} replicas run`} ${text} on ${[...new Set(hosts)].join(', ')}`,
-  )
+  const parts = runningReleases(agents).map(({ replicas, hosts, label }) => {
+    const subject = replicas === 1 ? '1 replica runs' : `${replicas} replicas run`
+    return `${subject} ${label} on ${hosts.join(', ')}`
+  })
+  const old = new Set(agents.flatMap(({ host, rollsBack }) => (rollsBack === undefined ? host : [])))
+  if (old.size > 0) parts.push(`an unknown release runs on ${[...old].join(', ')}`)
   return `Now ${parts.join('; ') || 'no replica is up'}`
+}
+
+/** Sums up the restart that runs on these hosts. In a rollback, `replaced` counts the replicas that are back. */
+export function rolloutOf(agents: readonly ListedAgent[], desired: number): RolloutInfo | undefined {
+  const rollouts = agents.flatMap(({ rollout }) => rollout ?? [])
+  const { restartId, phase } = rollouts.find(each => each.phase === 'rollingBack') ?? rollouts[0] ?? {}
+  if (restartId === undefined) return undefined
+  const isBack = phase === 'rollingBack'
+  const replaced = agents.flatMap(releasesOf).filter(each => (each.restartId === restartId) !== isBack).length
+  return { restartId, phase: isBack ? phase : 'replacing', replaced, total: desired }
 }
 
 /** Adds a restart that these agents have passed. */

@@ -14,6 +14,7 @@ const COLUMNS: readonly Column<ProgramInfo>[] = [
   { title: 'RESTARTS', isNumber: true, text: ({ restarts }) => String(restarts) },
   { title: 'CPU', isNumber: true, text: cpuOf },
   { title: 'MEMORY', isNumber: true, text: memoryOf },
+  { title: 'RELEASE', text: releaseOf },
 ]
 
 export function nameOfProgram({ name }: ProgramInfo): string {
@@ -41,6 +42,7 @@ export function describePrograms(programs: readonly ProgramInfo[]): readonly (Sh
       ...(name === null || target === null
         ? []
         : [`target ${[...new Set([target.min, target.max])].join(' to ')}`]),
+      ...(program.releases === undefined ? [] : [`release ${releaseOf(program)}`]),
     ]
     return [parts.join('  '), ...notesOf(program, '    ')]
   })
@@ -57,10 +59,20 @@ export function programTable(
   ]
 }
 
-/** The program's problem, and a line for each replica that is unready or on trial. */
-function notesOf({ problem, notReady = [] }: ProgramInfo, prefix: string): readonly Shown[] {
+/** The program's problem, the progress of its restart, its mixed releases, and each replica that is unready or on trial. */
+function notesOf(
+  { problem, rollout, releases = [], notReady = [] }: ProgramInfo,
+  prefix: string,
+): readonly Shown[] {
+  const progress =
+    rollout &&
+    `restart ${rollout.restartId.slice(0, 8)} has ${rollout.phase === 'rollingBack' ? 'rolled back' : 'replaced'} ${rollout.replaced} of ${rollout.total}`
   return [
     ...(problem === undefined ? [] : [paint(prefix + problem, 'bad')]),
+    ...(progress === undefined ? [] : [paint(prefix + progress, 'news')]),
+    ...(releases.length > 1 ? releases : []).map(({ replicas, hosts, label }) =>
+      paint(`${prefix}${label}  ${count(replicas, 'replica')} on ${hosts.join(', ')}`, 'news'),
+    ),
     ...notReady.map(({ host, place, condition, problem: reason }) =>
       paint(
         `${prefix}replica ${place} on ${host}  ${condition}${reason === undefined ? '' : `: ${reason}`}`,
@@ -68,6 +80,11 @@ function notesOf({ problem, notReady = [] }: ProgramInfo, prefix: string): reado
       ),
     ),
   ]
+}
+
+function releaseOf({ releases: [first, second] = [] }: ProgramInfo): string {
+  if (first === undefined) return ''
+  return second === undefined ? first.label : 'mixed'
 }
 
 function cpuOf({ cpu }: ProgramInfo): string {

@@ -16,7 +16,7 @@ interface NodesValues extends ClusterValues {
 /** A node of the cluster. Only nodes that answer have metrics. */
 type ListedNode = Pick<NodeReport, 'nodeId'> & {
   readonly state: 'up' | 'sick' | 'drained' | 'leaving' | 'silent'
-  readonly copy?: CopyInfo
+  readonly copy?: CopyInfo & { readonly condition: string }
 } & Pick<WorkerInfo, 'absence'> &
   Partial<Figures>
 
@@ -47,7 +47,7 @@ const COLUMNS: readonly Column<ListedNode>[] = [
     title: 'STATE',
     text: ({ state, healthProblem, copy, absence }) =>
       copy !== undefined
-        ? copy.state
+        ? copy.condition
         : state === 'silent'
           ? absence === undefined
             ? 'does not answer'
@@ -108,9 +108,12 @@ Example:
 async function nodes(options: NodesValues, command: Command): Promise<void> {
   await withCluster(options, command, async (cluster, signal) => {
     await using live = await LiveNodes.observe(cluster, signal)
+    const { describeRelease, findMixedCode, replicaConditionOf } = await import('@conclave/cluster')
     const { workers, drained, agents } = live.status
     const copies = agents.flatMap(({ host, runsService, copies = [] }) =>
-      copies.filter(({ isNode }) => runsService === true && !isNode).map(copy => describeCopy(copy, host)),
+      copies
+        .filter(({ isNode }) => runsService === true && !isNode)
+        .map(copy => describeCopy({ ...copy, condition: replicaConditionOf(copy) }, host)),
     )
     const drainedNames = new Set(drained.map(({ name }) => name))
     const sick = new Set(live.reports.flatMap(({ sickWorkers }) => sickWorkers))
@@ -123,10 +126,22 @@ async function nodes(options: NodesValues, command: Command): Promise<void> {
       const absence = absences.get(node.nodeId)
       return absence === undefined ? node : { ...node, state: 'silent', absence }
     })
+    // A replica that is a node has its row from its report, which lacks the release.
+    const releases = new Map(
+      agents.flatMap(({ runsService, copies = [] }) =>
+        (runsService ? copies : []).map(({ name, release }) => [name, release]),
+      ),
+    )
+    const textOf = ({ nodeId, copy }: ListedNode): string => {
+      const release = copy === undefined ? releases.get(nodeId) : copy.release
+      return release === undefined ? '' : describeRelease(release)
+    }
     const columns =
-      copies.length === 0
+      releases.size === 0
         ? COLUMNS
-        : [...COLUMNS, ...COPY_COLUMNS].filter(({ text }) => listed.some(row => text(row) !== ''))
+        : [...COLUMNS, ...COPY_COLUMNS, { title: 'RELEASE', text: textOf }].filter(({ text }) =>
+            listed.some(row => text(row) !== ''),
+          )
     await printRows(columns, listed, { ...options, whenEmpty: NO_NODES })
     if (options.json === true) return
     for (const { name, problem, isNode } of agents.flatMap(agent => agent.copies ?? []))
@@ -137,7 +152,6 @@ async function nodes(options: NodesValues, command: Command): Promise<void> {
     for (const { nodeId, healthProblem } of live.reports)
       if (healthProblem !== undefined)
         say(`Warning: ${nodeId} gets no tasks, because a health check fails: ${healthProblem}`)
-    const { findMixedCode } = await import('@conclave/cluster')
     for (const mixed of findMixedCode(live.reports)) say(`Warning: ${describeMixedCode(mixed)}`)
   })
 }
@@ -169,7 +183,7 @@ function describeReport(
   }
 }
 
-function describeCopy(copy: CopyInfo, host: string): ListedNode {
+function describeCopy(copy: NonNullable<ListedNode['copy']>, host: string): ListedNode {
   const { name, state, pid, startedAtMs } = copy
   const running = pid !== undefined &&
     startedAtMs !== undefined && { pid, uptimeMs: Math.max(0, Date.now() - startedAtMs) }
