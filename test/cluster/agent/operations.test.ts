@@ -1,6 +1,7 @@
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { eventually, freePort } from '@conclave/testing'
+import { Agent } from 'conclave/cluster'
 import { expect, test } from 'vitest'
 import { builtRelease } from '../../../scripts/releases.mjs'
 import { launchBrowser } from '../../gateway/open-dashboard.ts'
@@ -29,6 +30,25 @@ test(
     expect([...states]).toEqual(['up'])
   },
 )
+
+test('restart - does nothing before the start, and a failure that nobody awaits is only logged', async () => {
+  const { connect, name, untilUp, path, write } = await open({ 'app.cjs': web('') })
+  const messages: string[] = []
+  const logger = { log: (_: unknown, message: string) => void messages.push(message) }
+  await using agent = new Agent({
+    connect,
+    cluster: name,
+    nodes: 1,
+    command: ['node', path('app.cjs')],
+    logger,
+  })
+  await agent.restart()
+  await agent.start()
+  await untilUp(1)
+  write('app.cjs', BROKEN)
+  void agent.restart()
+  await eventually(() => messages.includes('a restart has failed'))
+})
 
 test('restart - without overlap, all agents together lack at most one copy, however often a bad version is tried', async () => {
   const { agent, cluster, untilUp, path, write } = await open({ 'app.cjs': web("'one'") })

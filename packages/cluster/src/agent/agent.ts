@@ -331,9 +331,18 @@ export class Agent {
    * Otherwise the call rejects with the code `RESTART_FAILED`, and the remaining replicas keep running. With `rollback`, it
    * first restores the replaced replicas.
    */
-  async restart(options: AgentRestartOptions = {}): Promise<void> {
+  restart(options: AgentRestartOptions = {}): Promise<void> {
+    const restarting = this.#restart(options)
+    // A caller need not await the result, because the agent logs each failure.
+    restarting.catch(() => {})
+    return restarting
+  }
+
+  async #restart(options: AgentRestartOptions): Promise<void> {
     checkOptions('restart', options, { trialMs: true, signal: true })
-    const failure = await this.#replicas.restart(trialOf(options), options.signal)
+    const trialMs = trialOf(options)
+    if (this.#lifecycle.state === 'latent') return
+    const failure = await this.#replicas.restart(trialMs, options.signal)
     if (failure !== undefined) throw restartFailed(failure)
   }
 

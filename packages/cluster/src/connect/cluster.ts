@@ -121,8 +121,8 @@ export interface Cluster<Tasks = AnyTaskModule> {
    */
   declareDead(nodeId: string): Promise<void>
   /**
-   * Replaces the copies of a program on all hosts, one at a time: see `Agent.restart`. Rejects with the code `RESTART_FAILED` at the first
-   * new copy that fails, and if another restart is running.
+   * Replaces the replicas of a program on all hosts, one at a time: see `Agent.restart`. Rejects with the code `RESTART_FAILED` if a
+   * new replica fails, and if another restart is running. After a failure, it first waits until agents with `rollback` have rolled back.
    */
   restart(options?: ClusterRestartOptions): Promise<void>
   /**

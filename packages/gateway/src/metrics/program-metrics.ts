@@ -38,7 +38,11 @@ export function programMetrics(programs: readonly Program[] = []): readonly Metr
   return [
     gauge('conclave_program_desired_copies', 'Copies that should run.', each('desired')),
     gauge('conclave_program_ready_copies', 'Copies that are up and healthy.', each('ready')),
-    gauge('conclave_program_failing', '1 during a crash loop or a lasting shortfall.', each('failing')),
+    gauge(
+      'conclave_program_failing',
+      '1 during a crash loop, a lasting shortfall or mixed releases.',
+      each('failing'),
+    ),
     gauge('conclave_program_releases', 'Different releases that its replicas run.', each('releases')),
     gauge('conclave_program_restarting', '1 during a restart or a rollback.', each('restarting')),
     counter(

@@ -69,7 +69,7 @@ export interface ProgramHealth {
   readonly cpu?: number | undefined
   /** The exit code or other cause of the latest failure on a host. */
   readonly lastFailure?: string | undefined
-  /** Describes a crash loop or a lasting shortfall. Absent during a normal deployment. */
+  /** Describes a crash loop, a lasting shortfall, mixed releases or a failed rollback. Absent during a normal deployment. */
   readonly problem?: string | undefined
 }
 
