@@ -7,7 +7,8 @@ import { ReplicaProcess, type ProcessContext } from './process/replica-process.t
 import type { ReplicaSessions } from './process/replica-sessions.ts'
 import { ReplicaViews } from './replica-views.ts'
 import type { StablePort, StablePortEvent } from './stable-port.ts'
-import type { ReplicaEvent, ReplicaMachine } from './supervisor/replica-machine.ts'
+import type { ReplicaEvent } from './supervisor/replica-events.ts'
+import type { ReplicaMachine } from './supervisor/replica-machine.ts'
 import type { ReplicaTable } from './supervisor/replica-table.ts'
 import {
   SupervisorMachine,

@@ -13,60 +13,10 @@ import type { NodeExit } from '../process/node-process.ts'
 import { FreezeWatch } from './freeze-watch.ts'
 import { Stage, whyNotUp, type StartTimeout } from './readiness.ts'
 import type { Release } from './release.ts'
+import { endingAfter, type Ending } from './ending.ts'
+import type { ReplicaEffect, ReplicaEvent } from './replica-events.ts'
 import { CHANNEL, ReplicaReports, type Sender } from './replica-reports.ts'
 import type { SupervisorSettings } from './settings.ts'
-
-/** The agent's health check of a replica. */
-export interface CheckSettings {
-  readonly intervalMs: number
-  /** This many failures in a row get the replica replaced. */
-  readonly maxFailures: number
-}
-
-export type ReplicaEvent =
-  | {
-      readonly type: 'spawned'
-      readonly pid: number | undefined
-      readonly port: number
-      readonly check: CheckSettings | undefined
-    }
-  | { readonly type: 'reported'; readonly report: ReplicaReport; readonly sender: Sender }
-  | { readonly type: 'senderEnded'; readonly sender: Sender }
-  /** The agent's check has run. `isHealthy` applies the check's thresholds, and `problem` is the latest result alone. */
-  | { readonly type: 'checked'; readonly isHealthy: boolean; readonly problem: string | undefined }
-  /** Answers `probe`. `host` is the address on which the replica listens. `isMute`: it listens, but owes a response. */
-  | { readonly type: 'probed'; readonly host: string | undefined; readonly isMute?: boolean }
-  /** Comes every `ALIVE_MS`. `isStopped`: a signal has stopped one of the processes. */
-  | { readonly type: 'polled'; readonly isStopped: boolean }
-  | { readonly type: 'measured'; readonly memoryBytes: number }
-  /** The stable port could not connect. */
-  | { readonly type: 'refused' }
-  | { readonly type: 'crowded'; readonly isCrowded: boolean }
-  /** The replica takes its place. */
-  | { readonly type: 'installed' }
-  /** The agent asks the replica to give up its lead in a leader trial. */
-  | { readonly type: 'handingOver'; readonly election: string }
-  /** Failed checks count from zero again. */
-  | { readonly type: 'forgiven' }
-  /** With a `problem`, the stop counts as a failure. */
-  | { readonly type: 'stop'; readonly problem?: string | undefined }
-  /** An operator kills the replica, for example to watch a failover. */
-  | { readonly type: 'killedOnPurpose' }
-  /** Answers `drain`. */
-  | { readonly type: 'drained' }
-  | { readonly type: 'exited'; readonly exit: NodeExit }
-  | { readonly type: 'woke' }
-
-export type ReplicaEffect =
-  | { readonly type: 'probe' }
-  | { readonly type: 'verdict'; readonly verdict: AgentVerdict }
-  /** Waits for the open requests of the stable port. */
-  | { readonly type: 'drain'; readonly port: number }
-  | { readonly type: 'askToEnd'; readonly graceMs: number }
-  /** The replica is frozen, or hangs in its start. */
-  | { readonly type: 'kill'; readonly reason: string }
-  /** Something that views show has changed. */
-  | { readonly type: 'changed' }
 
 /** What a replica knows of its agent. */
 export interface ReplicaContext {
@@ -418,16 +368,8 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
 
   #onExit(exit: NodeExit): void {
     if (this.ending === undefined && this.#hasHandedOver)
-      return this.#end({ problem: undefined, isDismissed: true, exit })
-    const { ending } = this
-    // A shell reports SIGTERM as exit code 143.
-    const isOrderly =
-      ending !== undefined && (exit.code === 0 || exit.code === 143 || exit.signal === 'SIGTERM')
-    const problem =
-      ending === undefined
-        ? (this.reports.nodeProblem ?? describeExit(exit))
-        : (ending.problem ?? (isOrderly ? undefined : describeExit(exit)))
-    this.#end({ isDismissed: false, ...ending, problem, exit })
+      this.#end({ problem: undefined, isDismissed: true, exit })
+    else this.#end(endingAfter(exit, this.ending, this.reports.nodeProblem))
   }
 
   #end(ending: Ending): void {
@@ -476,19 +418,4 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
     const { id, place, state, stage, problem } = this
     return { id, place, state, stage, problem, failedChecks: this.#failedChecks }
   }
-}
-
-export interface Ending {
-  /** What went wrong. Absent in a graceful stop. */
-  readonly problem: string | undefined
-  /** The agent has stopped the replica without a fault of the replica, so its exit is no failure. */
-  readonly isDismissed: boolean
-  readonly frozenForMs?: number | undefined
-  /** Set once all its processes have ended. */
-  readonly exit?: NodeExit | undefined
-}
-
-function describeExit({ code, signal, error }: NodeExit): string {
-  if (error !== undefined) return `it could not be started: ${error.message}`
-  return signal === null ? `it ended with exit code ${code}` : `it was killed (${signal})`
 }

@@ -1,7 +1,8 @@
 import type { AgentVerdict, ReplicaReport } from '@conclave/core'
 import { ReplicaViews } from '../../../src/agent/replica-views.ts'
 import type { Release } from '../../../src/agent/supervisor/release.ts'
-import type { ReplicaEvent, ReplicaMachine } from '../../../src/agent/supervisor/replica-machine.ts'
+import type { ReplicaEvent } from '../../../src/agent/supervisor/replica-events.ts'
+import type { ReplicaMachine } from '../../../src/agent/supervisor/replica-machine.ts'
 import type { SupervisorSettings } from '../../../src/agent/supervisor/settings.ts'
 import {
   SupervisorMachine,

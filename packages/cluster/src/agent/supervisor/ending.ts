@@ -1,0 +1,29 @@
+import type { NodeExit } from '../process/node-process.ts'
+
+/** Why and how a replica ends. */
+export interface Ending {
+  /** What went wrong. Absent in a graceful stop. */
+  readonly problem: string | undefined
+  /** The agent has stopped the replica without a fault of the replica, so its exit is no failure. */
+  readonly isDismissed: boolean
+  readonly frozenForMs?: number | undefined
+  /** Set once all its processes have ended. */
+  readonly exit?: NodeExit | undefined
+}
+
+/** Completes the `ending` of a replica that was asked to end, or explains an unexpected exit. */
+export function endingAfter(
+  exit: NodeExit,
+  ending: Ending | undefined,
+  nodeProblem: string | undefined,
+): Ending {
+  if (ending === undefined) return { problem: nodeProblem ?? describeExit(exit), isDismissed: false, exit }
+  // A shell reports SIGTERM as exit code 143.
+  const isGraceful = exit.code === 0 || exit.code === 143 || exit.signal === 'SIGTERM'
+  return { ...ending, problem: ending.problem ?? (isGraceful ? undefined : describeExit(exit)), exit }
+}
+
+function describeExit({ code, signal, error }: NodeExit): string {
+  if (error !== undefined) return `it could not be started: ${error.message}`
+  return signal === null ? `it ended with exit code ${code}` : `it was killed (${signal})`
+}
