@@ -81,7 +81,7 @@ test(
     await page.getByRole('button', { name: 'Restart the program' }).click()
     const copies = await untilUp(2, old)
     await picture.getByText(/2 of 2 ready, 2 restarts, .* CPU/).waitFor()
-    await picture.getByText('1 leads').waitFor()
+    await picture.getByText('0 leads').waitFor()
     expect(await page.locator('.troubles p, .mark-dead').count()).toBe(0)
 
     write('web.mjs', 'process.exit(3)')
