@@ -4,6 +4,21 @@
 /** @type {readonly { file: string, test: string, reason: string }[]} */
 export const EXPECTED_DIFFERENCES = [
   {
+    file: 'test/cluster/agent/stable-port.test.ts',
+    test: 'stable port - logs its last failures at a stop',
+    reason: 'An agent without replicas closes its port, instead of answering with 503.',
+  },
+  {
+    file: 'test/gateway/browser.test.ts',
+    test: 'overview - a node can be drained, and the cluster scaled',
+    reason: 'The dashboard asks for a confirmation before it removes a target.',
+  },
+  {
+    file: 'test/gateway/buttons.test.ts',
+    test: 'overview - the secret can be rotated, and a host drained',
+    reason: 'The dashboard asks for a confirmation before it drains a host.',
+  },
+  {
     file: 'test/gateway/http.test.ts',
     test: 'errors - a wrong parameter is named in one line',
     reason: "The detail has plain words instead of Zod's message. It still starts with the parameter's name.",
