@@ -2,12 +2,12 @@ import { execFile } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { freePort, killAtExit, temporaryFolder, TestProcess } from '@conclave/testing'
+import { freePort, killAtExit, TestProcess } from '@conclave/testing'
 import { THIS_BUILD } from '../cluster/builds.ts'
 import { inCache, installLibraries } from '../queues/harness/install.ts'
+import { APP, Site } from './site.ts'
 
 export const COPIES = 3
-const APP = join(THIS_BUILD, 'bench/programs/app.cjs')
 const run = promisify(execFile)
 
 /** Copies of the application behind one port. */
@@ -16,50 +16,50 @@ export interface Front {
   readonly port: number
   /** The process that accepts the connections. */
   readonly pid: number
+  readonly site?: Site
   readonly restart?: () => Promise<unknown>
   close(): Promise<unknown>
 }
 
 export async function startConclave(connect: string): Promise<Front> {
-  const port = await freePort()
+  const [port, site] = [await freePort(), new Site()]
   const bin = join(THIS_BUILD, 'packages/conclave/bin/conclave.js')
   const shared = ['--connect', connect, '--name', 'web']
-  const options = `-n ${COPIES} --listen ${port} --check http://127.0.0.1:$PORT/`.split(' ')
-  const up = new TestProcess(process.execPath, [
-    bin,
-    'up',
-    ...shared,
-    ...options,
-    '--',
+  const options = `-n ${COPIES} --listen ${port} --check http://127.0.0.1:$PORT/ --rollback`.split(' ')
+  const up = new TestProcess(
     process.execPath,
-    APP,
-  ])
+    [bin, 'up', ...shared, ...options, '--', process.execPath, 'app.cjs'],
+    { cwd: site.current, env: { PWD: site.current, XDG_DATA_HOME: site.pathOf('data') } },
+  )
   return {
     name: 'Conclave',
     port,
     pid: up.pid,
+    site,
     restart: () => run(process.execPath, [bin, 'restart', ...shared]),
-    close: () => up.terminate(60_000),
+    close: () => up.terminate(60_000).then(() => site.remove()),
   }
 }
 
 export async function startPm2(): Promise<Front> {
   installLibraries('program-peers', 'bench/programs/peers/package.json')
-  const [port, home] = [await freePort(), temporaryFolder()]
+  const [port, site] = [await freePort(), new Site()]
+  const home = site.pathOf('pm2')
   // These turn off both version checks, and the link to pm2's service.
   const offline = { PM2_DISCRETE_MODE: 'true', PM2_DISABLE_VERSION_CHECK: 'true', PM2_NO_INTERACTION: 'true' }
-  const env = { ...process.env, ...offline, PM2_HOME: home.path, PORT: String(port) }
+  const env = { ...process.env, ...offline, PM2_HOME: home, PORT: String(port) }
   const pm2 = (...args: string[]): Promise<unknown> =>
     run(process.execPath, [inCache('program-peers', 'node_modules/pm2/bin/pm2'), ...args], { env })
-  await pm2('start', APP, '--name', 'web', '-i', String(COPIES))
-  const pid = Number(readFileSync(join(home.path, 'pm2.pid'), 'utf8'))
+  await pm2('start', join(site.current, 'app.cjs'), '--name', 'web', '-i', String(COPIES))
+  const pid = Number(readFileSync(join(home, 'pm2.pid'), 'utf8'))
   killAtExit(pid)
   return {
     name: 'pm2',
     port,
     pid,
+    site,
     restart: () => pm2('reload', 'web'),
-    close: () => pm2('kill').then(() => home.remove()),
+    close: () => pm2('kill').then(() => site.remove()),
   }
 }
 

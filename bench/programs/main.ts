@@ -7,11 +7,14 @@ import { Choice, readArguments } from '../arguments.ts'
 import { cpuSecondsOf } from '../cpu-time.ts'
 import { COPIES, startBareProxy, startConclave, startPm2, type Front } from './fronts.ts'
 import { failuresDuring, saturate, send, type Answer } from './loads.ts'
+import type { ReleaseKind } from './site.ts'
 
 const FREEZE_SECONDS = 75
+/** pm2 keeps failing after a bad release, so both fronts get the same time. */
+const BAD_RELEASE_SECONDS = 10
 const OVERLOAD_CONNECTIONS = 2_000
 
-const ROWS = { cpu, restart, kill, overload, freeze }
+const ROWS = { cpu, restart, releases, kill, overload, freeze }
 const { rows, rounds, seconds } = readArguments('npm run bench -- programs', {
   rows: new Choice(Object.keys(ROWS) as (keyof typeof ROWS)[]),
   rounds: 3,
@@ -47,6 +50,25 @@ async function cpu({ port, pid }: Front): Promise<Figures> {
 
 async function restart(front: Front): Promise<Figures> {
   return byMethod(await failuresDuring(front.port, front.restart!))
+}
+
+async function releases(front: Front): Promise<Figures> {
+  const { port, site, restart } = front
+  const deploy = (kind: ReleaseKind): Promise<unknown> => {
+    site!.link(kind)
+    return restart!()
+  }
+  const good = await failuresDuring(port, () => deploy('good'))
+  await awaitCopies(front)
+  let command: Promise<unknown> | undefined
+  const bad = await failuresDuring(port, () => {
+    // Conclave's command exits with code 1.
+    command = deploy('bad').catch(() => {})
+    return sleep(1_000 * BAD_RELEASE_SECONDS)
+  })
+  await command
+  await deploy('good')
+  return { 'failed, good release': good.length, 'failed, bad release': bad.length }
 }
 
 async function kill({ port }: Front, victim: number): Promise<Figures> {
