@@ -27,6 +27,7 @@ export const PROGRAMS = {
   consul: { conda: ['consul'], isForTests: true },
   deno: { conda: ['deno'], isForTests: true },
   dig: { debian: ['bind9-dnsutils'], isForTests: true },
+  gunicorn: { debian: ['gunicorn'], isForTests: true },
   haproxy: { debian: ['haproxy'], isForTests: true },
   // Only its source, which has its schemas.
   keda: { go: ['github.com/kedacore/keda/v2@v2.20.2'], isForTests: true },
