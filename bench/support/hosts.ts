@@ -98,6 +98,12 @@ export class Hosts implements Disposable {
     return ip('netns', 'pids', this.#namespaceOf(host)).split('\n').filter(Boolean).map(Number)
   }
 
+  /** The addresses with which a host has open TCP connections. */
+  peersOf(host: number): readonly string[] {
+    const sockets = ip('netns', 'exec', this.#namespaceOf(host), 'ss', '-Htn', 'state', 'established')
+    return sockets.match(/[\d.]+(?=\]?:\d+\s*$)/gm) ?? []
+  }
+
   /** Runs `ip` on a host. Spaces separate the arguments. */
   ip(host: number, command: string): string {
     return ip('-n', this.#namespaceOf(host), ...command.split(' '))

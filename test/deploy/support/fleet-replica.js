@@ -3,23 +3,40 @@
 import { appendFileSync, existsSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { hostname } from 'node:os'
+import { basename } from 'node:path'
+// oxlint-disable-next-line no-restricted-imports -- the delays are faults of the program
+import { setTimeout as sleep } from 'node:timers/promises'
 import { connectCluster } from 'conclave'
 
 /** The time that the news of a failed check may take, until the port, the registry and the election have acted. */
 const NOTICE_MS = 500
+/** Three quarters of the default trial. */
+const LATE_MS = 1_500
 
-const { FAULTS, JOURNAL, PORT } = process.env
+const { FAULTS, GREETING, JOURNAL, PORT } = process.env
 const replica = `${hostname()}:${process.pid}`
-const has = fault => existsSync(`${FAULTS}/${fault}-all`) || existsSync(`${FAULTS}/${fault}-${replica}`)
+const release = basename(process.cwd())
+const scopes = ['all', replica, release, `${hostname()}:${release}`]
+const has = fault => scopes.some(scope => existsSync(`${FAULTS}/${fault}-${scope}`))
 const note = (event, details) =>
-  appendFileSync(JOURNAL, `${JSON.stringify({ event, replica, ...details })}\n`)
+  appendFileSync(JOURNAL, `${JSON.stringify({ event, replica, release, atMs: Date.now(), ...details })}\n`)
 let failedAtMs = []
+
+function fail() {
+  note('fails')
+  throw new Error('this release is broken')
+}
+
+note('starts', { greeting: GREETING })
+if (has('exit')) fail()
+if (has('hang')) await sleep(2 ** 30)
 
 const cluster = await connectCluster({ closeOnSignal: true })
 const shop = cluster.service('shop')
 const relay = async response => [response.status, await response.text()]
 const query = () => [has('database') ? 500 : 200, replica]
 const routes = {
+  '/page': () => [200, replica],
   '/plain': () => [has('bug') ? 500 : 200, replica],
   '/data': query,
   '/peer-plain': () => shop.fetch('/plain', { method: 'POST' }).then(relay),
@@ -51,6 +68,12 @@ async function respond(url, response) {
   }
 }
 
+async function lead() {
+  note('leads')
+  if (has('lead')) fail()
+  if (has('lateLead')) await sleep(LATE_MS).then(fail)
+}
+
 const server = createServer(({ url }, response) => void respond(url, response))
 await shop.register(server.listen(Number(PORT)))
-await shop.lead(() => note('leads'), { preferReady: true })
+await shop.lead(lead, { preferReady: true })

@@ -1,4 +1,5 @@
-// Sends POST requests at fixed rates, which no proxy may repeat, and prints each result. SIGTERM ends it after its open requests.
+// Sends requests at fixed rates, and prints each result. SIGTERM ends it after its open requests.
+// All but `/page` are POSTs, which no proxy may repeat.
 
 import { Agent, request } from 'node:http'
 import { text } from 'node:stream/consumers'
@@ -7,11 +8,13 @@ const [origin, rates] = process.argv.slice(2)
 const keepAlive = new Agent({ keepAlive: true, timeout: 5_000 })
 
 function send(path, agent) {
-  const report = (status, body) => process.stdout.write(`${JSON.stringify({ path, status, body })}\n`)
+  const sentAtMs = Date.now()
+  const report = (status, body) =>
+    process.stdout.write(`${JSON.stringify({ path, status, body, sentAtMs, answeredAtMs: Date.now() })}\n`)
   const fail = error => report(0, error.message)
   request(
     origin + path,
-    { method: 'POST', agent },
+    { method: path === '/page' ? 'GET' : 'POST', agent },
     response => void text(response).then(body => report(response.statusCode, body), fail),
   )
     .on('error', fail)

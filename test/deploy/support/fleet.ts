@@ -1,8 +1,9 @@
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { delimiter, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { eventually, type TestProcess } from '@conclave/testing'
 import { expect } from 'vitest'
+import { QUICK_JAVA } from '../../../bench/support/three-hubs.ts'
 import { addressOf, Hosts } from '../../cluster/support/hosts.ts'
 import { Project } from '../../install/project.ts'
 import { program } from '../../support/programs.ts'
@@ -11,11 +12,12 @@ import { printed, variablesOf, type Variables } from './hub-site.ts'
 export const APP_HOSTS = [0, 1, 2]
 export const REPLICAS_PER_HOST = 2
 export const PATIENCE = { timeoutMs: 180_000, everyMs: 250 }
-const HUB = 3
 /** The host of HAProxy, of the clients and of the operator. */
-const EDGE = 4
+export const EDGE = 3
+const HUB_HOSTS = [4, 5, 6]
 const STABLE_PORT = 3000
 const ORIGIN = 'http://127.0.0.1:8080'
+const REPLICA = new URL('fleet-replica.js', import.meta.url)
 const TRAFFIC = fileURLToPath(new URL('fleet-traffic.js', import.meta.url))
 
 /** HAProxy checks only whether a port accepts connections. It tries another host after a refused connection, and repeats no request. */
@@ -41,14 +43,26 @@ export interface Answer {
   readonly status: number
   /** The replica that has done the work, as `host:pid`, or else an error message. */
   readonly body: string
+  readonly sentAtMs: number
+  readonly answeredAtMs: number
 }
 
 export interface JournalEntry {
-  readonly event: 'leads' | 'servedWithoutDatabase'
+  readonly event: 'starts' | 'leads' | 'fails' | 'servedWithoutDatabase'
   readonly replica: string
+  /** The name of the replica's folder. */
+  readonly release: string
+  readonly atMs: number
+  readonly greeting?: string
   readonly path?: string
   readonly failedChecks?: number
 }
+
+/**
+ * `database` fails the check and the routes that need data. `bug` fails `/plain`, which no check notices. `exit` and `hang` strike
+ * at the start. `lead` throws at the start of a term, and `lateLead` late in a leader trial.
+ */
+export type Fault = 'database' | 'bug' | 'exit' | 'hang' | 'lead' | 'lateLead'
 
 /** Steady requests through HAProxy. */
 export class Traffic {
@@ -76,44 +90,56 @@ export class Traffic {
 }
 
 /**
- * Three hosts that run `fleet-replica.js` from the tarball, with one hub and HAProxy. Each has its own network namespace. Give
- * the test the tags `root` and `haproxy`.
+ * Three hosts that run `fleet-replica.js` from the tarball, with HAProxy and one hub or three. Each has its own network namespace.
+ * Give the test the tags `root` and `haproxy`, and `apache-zookeeper` for three hubs.
  */
 export class Fleet implements AsyncDisposable {
-  readonly hosts = new Hosts(EDGE + 1)
+  readonly hosts: Hosts
+  readonly hubHosts: readonly number[]
   readonly project = new Project()
   readonly agents: TestProcess[] = []
   readonly #conclave = [process.execPath, join(this.project.folder, 'node_modules/.bin/conclave')]
   readonly #faults = this.project.beside('faults')
   readonly #journal = this.project.beside('journal')
   #variables: Variables = {}
-  #hub: TestProcess | undefined
+  readonly #hubs = new Map<number, TestProcess>()
 
-  /** Installs Conclave into the project, and starts the hub and HAProxy. */
+  constructor(hubs: 1 | 3 = 1) {
+    this.hubHosts = HUB_HOSTS.slice(0, hubs)
+    this.hosts = new Hosts(EDGE + 1 + hubs)
+  }
+
+  /** Installs Conclave into the project, and starts the hubs and HAProxy. */
   async install(): Promise<void> {
     const { project } = this
     await project.install('--ignore-scripts', await project.pack('--no-parts'))
     project.write({
-      'app.js': readFileSync(new URL('fleet-replica.js', import.meta.url), 'utf8'),
+      'app.js': readFileSync(REPLICA, 'utf8'),
       'haproxy.cfg': HAPROXY,
     })
     mkdirSync(this.#faults)
     writeFileSync(this.#journal, '')
-    const made = await project.run([...this.#conclave, 'hub', 'init', '--address', `${addressOf(HUB)}:7000`])
+    const addresses = this.hubHosts.map(addressOf).join()
+    const place = this.hubHosts.length === 1 ? ['--address', `${addresses}:7000`] : ['--peers', addresses]
+    const made = await project.run([...this.#conclave, 'hub', 'init', ...place])
     this.#variables = variablesOf(made.join('\n').replaceAll("'", ''))
-    await this.startHub()
+    await Promise.all(this.hubHosts.map(host => this.startHub(host)))
     this.#start(EDGE, [program('haproxy'), '-db', '-f', 'haproxy.cfg'])
   }
 
-  async startHub(): Promise<void> {
-    const { CONCLAVE_HUB_KEY, CONCLAVE_HUB_ACCESS } = this.#variables
-    const command = [...this.#conclave, 'hub', '--data', this.project.beside('hub'), '--host', '0.0.0.0']
-    this.#hub = this.#start(HUB, command, { CONCLAVE_HUB_KEY, CONCLAVE_HUB_ACCESS })
-    await printed(this.#hub, 'The hub serves', PATIENCE)
+  async startHub(host = this.hubHosts[0]!): Promise<void> {
+    const { CONCLAVE_HUB_KEY, CONCLAVE_HUB_ACCESS, CONCLAVE_HUB_SECRET } = this.#variables
+    const peers = ['--peers', this.hubHosts.map(addressOf).join(), '--store', this.project.beside('store')]
+    const place = this.hubHosts.length === 1 ? ['--host', '0.0.0.0'] : [...peers, '--memory', '2GB']
+    const command = [...this.#conclave, 'hub', '--data', this.project.beside(`hub-${host}`), ...place]
+    const env = { CONCLAVE_HUB_KEY, CONCLAVE_HUB_ACCESS, CONCLAVE_HUB_SECRET, ...QUICK_JAVA }
+    const hub = this.#start(host, command, env)
+    this.#hubs.set(host, hub)
+    await printed(hub, 'The hub serves', PATIENCE)
   }
 
-  async killHub(): Promise<void> {
-    await this.#hub!.kill()
+  async killHub(host = this.hubHosts[0]!): Promise<void> {
+    await this.crash(host)
   }
 
   /** Starts a host's agent with further flags of `up`. */
@@ -123,6 +149,37 @@ export class Fleet implements AsyncDisposable {
     const env = { CONCLAVE_CONNECT, FAULTS: this.#faults, JOURNAL: this.#journal, PWD: cwd }
     const command = [...this.#conclave, ...up, ...flags, '--', process.execPath, 'app.js']
     this.agents[host] = this.#start(host, command, env, cwd)
+  }
+
+  /** Stands for `/srv/shop` in the guide to deployments. */
+  siteOf(host: number): string {
+    return join(this.project.folder, `host-${host}`)
+  }
+
+  /** Puts the program into a new folder below `releases` on each host. */
+  copyRelease(release: string): void {
+    const program = readFileSync(REPLICA, 'utf8')
+    for (const host of APP_HOSTS)
+      this.project.write({ [`host-${host}/releases/${release}/app.mjs`]: program })
+  }
+
+  /** Starts a script of that guide. The shell becomes its `conclave` command, so that signals reach the command. */
+  shell(host: number, script: string): TestProcess {
+    const filled = script.replaceAll('/srv/shop', this.siteOf(host)).replace(/^conclave /m, 'exec conclave ')
+    return this.#start(host, ['sh', '-ec', filled], {
+      PATH: [...this.#conclave.map(dirname), process.env['PATH']].join(delimiter),
+      CONCLAVE_CONNECT: this.#variables[host === EDGE ? 'CONCLAVE_OPERATOR' : 'CONCLAVE_CONNECT'],
+      XDG_DATA_HOME: this.project.beside(`data-${host}`),
+      FAULTS: this.#faults,
+      JOURNAL: this.#journal,
+    })
+  }
+
+  /** Kills all processes of a host. */
+  async crash(host: number): Promise<void> {
+    const kill = () => this.hosts.processesOn(host).map(pid => process.kill(pid, 'SIGKILL'))
+    // A process may end by itself after the listing.
+    await eventually(() => kill().length === 0, PATIENCE)
   }
 
   /** Starts a command with the operator's URL. */
@@ -164,14 +221,15 @@ export class Fleet implements AsyncDisposable {
     return replicas
   }
 
-  /** `rates` has the requests per second for each path. */
-  traffic(rates: Readonly<Record<string, number>>): Traffic {
-    return new Traffic(this.#start(EDGE, [process.execPath, TRAFFIC, ORIGIN, JSON.stringify(rates)]))
+  /** `rates` has the requests per second for each path. With a host, they bypass HAProxy, which hides a closed port. */
+  traffic(rates: Readonly<Record<string, number>>, host?: number): Traffic {
+    const origin = host === undefined ? ORIGIN : `http://${addressOf(host)}:${STABLE_PORT}`
+    return new Traffic(this.#start(EDGE, [process.execPath, TRAFFIC, origin, JSON.stringify(rates)]))
   }
 
-  /** `database` fails the check and the routes that need data. `bug` fails `/plain`, which no check notices. */
-  inject(fault: 'database' | 'bug', replica = 'all'): void {
-    writeFileSync(join(this.#faults, `${fault}-${replica}`), '')
+  /** The scope is a replica, a release, or a release on one host as `host-0:v2`. */
+  inject(fault: Fault, scope = 'all'): void {
+    writeFileSync(join(this.#faults, `${fault}-${scope}`), '')
   }
 
   repair(): void {
@@ -190,7 +248,8 @@ export class Fleet implements AsyncDisposable {
   }
 
   get logs(): string {
-    return this.agents.map(({ stderr }, host) => `--- host-${host}\n${stderr.slice(-4_000)}\n`).join('')
+    const processes = [...this.agents.entries(), ...this.#hubs]
+    return processes.map(([host, { stderr }]) => `--- host-${host}\n${stderr.slice(-4_000)}\n`).join('')
   }
 
   #start(host: number, command: readonly string[], env = {}, cwd = this.project.folder): TestProcess {
@@ -198,9 +257,7 @@ export class Fleet implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    const pids = () => [...APP_HOSTS, HUB, EDGE].flatMap(host => this.hosts.processesOn(host))
-    // A process may end by itself after the listing.
-    await eventually(() => pids().map(pid => process.kill(pid, 'SIGKILL')).length === 0, PATIENCE)
+    await Promise.all([...APP_HOSTS, EDGE, ...this.hubHosts].map(host => this.crash(host)))
     this.hosts[Symbol.dispose]()
     await this.project[Symbol.asyncDispose]()
   }

@@ -2,10 +2,12 @@ import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { readText, root } from '../../architecture/repository.ts'
 
-/** Returns the only block of code in a guide that contains this text. */
-export function blockOf(guide: string, text: string): string {
+/** Returns the only block of code in a guide that contains `text`, and lacks `without`. */
+export function blockOf(guide: string, text: string, without?: string): string {
   const blocks = [...readText(`docs/guides/${guide}.md`).matchAll(/^```\w*\n(.*?)^```$/gms)]
-  const found = blocks.map(([, code]) => code!).filter(code => code.includes(text))
+  const found = blocks
+    .map(([, code]) => code!)
+    .filter(code => code.includes(text) && (without === undefined || !code.includes(without)))
   if (found.length !== 1) throw new Error(`${guide}.md has ${found.length} blocks with '${text}'`)
   return found[0]!
 }
