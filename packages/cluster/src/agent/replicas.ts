@@ -164,6 +164,8 @@ export class Replicas {
         return this.#turn?.abort()
       case 'resolve':
         return this.step({ type: 'resolved', ...files.resolve() })
+      case 'rollingBack':
+        return logger.log('warn', 'the agent rolls back', { to: effect.to.path, reason: effect.failure })
       case 'remember':
         return files.remember(effect.good, effect.rejected)
       case 'answer':

@@ -4,7 +4,7 @@ import { CATCH_UP_INTERVAL_MS } from '../../src/agent/supervisor/release-machine
 import { absentHosts, restartIdAtStart, withRestart } from '../../src/operations/fleet/releases.ts'
 import { releaseAt, Script } from '../support/supervisor/script.ts'
 
-const GONE = 'r the caller of the restart has gone'
+const GONE = 'r the restart has failed on another host, or its caller has stopped it'
 const CRASH = 'r the restart has stopped, because the new copy 0 has failed: it ended with exit code 3'
 
 /** The replica 2 runs the release on disk, and the host waits for the commit. */
@@ -127,6 +127,35 @@ test('release - a rollback without an overlap waits for the turn of its host', (
   expect(script.take()).toEqual(['drain 2', 'launch 3 at 0 from v1', 'endTurn', `settled ${GONE}`])
 })
 
+test.each([true, false])(
+  'release - a rollback without an overlap first waits for a place that is starting (it starts: %s)',
+  starts => {
+    const script = Script.with(2, { rollback: true, overlap: false })
+    script.disk = releaseAt('v2')
+    script.restart({ awaitsCommit: true })
+    script.end(1)
+    script.bringUp(3)
+    script.step({ type: 'outcome', id: 'r', isCommitted: false })
+    script.end(2)
+    expect(script.take().slice(-2)).toEqual([`answer ${GONE}`, 'launch 4 at 1 from v1'])
+    if (starts) script.bringUp(4)
+    else script.end(4, 1)
+    expect([script.take()[0], script.routes[0]]).toEqual([starts ? 'askTurn' : `settled ${GONE}`, 3])
+    expect(script.problem ?? '').toMatch(starts ? /^$/ : /the rollback to v1 has failed too/)
+  },
+)
+
+test('release - a rollback ends only when the replacement of a crashed replica is up', () => {
+  const script = passed()
+  script.end(2, 3)
+  script.take()
+  script.step({ type: 'outcome', id: 'r', isCommitted: false })
+  expect([script.take(), script.views.rollout]).toMatchObject([[], { phase: 'rollingBack' }])
+  expect(script.effects.at(-1)).toMatchObject({ type: 'rollingBack', to: { path: 'v1' } })
+  script.bringUp(3)
+  expect(script.take()).toEqual([`settled ${CRASH}`])
+})
+
 test('release - a failed rollback is a problem until all replicas run the good release', () => {
   const script = passed()
   script.step({ type: 'outcome', id: 'r', isCommitted: false })
@@ -143,17 +172,14 @@ test('release - a failed rollback is a problem until all replicas run the good r
 })
 
 test.each([
-  [{}, `settled ${GONE}`],
-  [{ WORD: 'new' }, 'launch 3 at 0 from v1'],
-])('release - that was changed in place, with the variables %j', (variables, next) => {
+  [{}, 'the code was changed in place', 'settled'],
+  [{ WORD: 'new' }, 'only the variables could be rolled back', 'launch 3 at 0 from v1'],
+])('release - that was changed in place, with the variables %j', (variables, warning, next) => {
   const script = passed({}, releaseAt('v1', variables))
   script.take()
   script.step({ type: 'outcome', id: 'r', isCommitted: false })
   const [, answer, effect] = script.take()
-  expect([answer, effect!.replace(/ the code was.*/, '')]).toEqual([
-    expect.stringContaining('only the variables could be rolled back; give'),
-    next,
-  ])
+  expect([answer, effect]).toEqual([expect.stringContaining(warning), expect.stringContaining(next)])
 })
 
 test('release - that cannot be read fails before anything is replaced', () => {

@@ -222,7 +222,7 @@ test.each([true, false])('restart - skips a place that is no longer wanted (over
 test('restart - restarts take turns, and each can be cancelled', () => {
   const script = Script.with(1)
   for (const id of ['a', 'b', 'c']) script.restart({ id })
-  const gone = 'the caller of the restart has gone'
+  const gone = 'the restart has failed on another host, or its caller has stopped it'
   for (const id of ['x', 'b', 'a']) script.step({ type: 'outcome', id, isCommitted: false })
   script.end(2)
   expect(script.take()).toEqual([
@@ -262,6 +262,30 @@ test('leader trial - the old leader stays for a second trial period, and may exi
   script.wait(1)
   script.step({ type: 'released', id: 1 })
   expect([script.take(), script.routes, script.views.health(0).failures]).toEqual([DONE, [2], 0])
+})
+
+test('leader trial - has a minimum length', () => {
+  const script = Script.with(1)
+  script.lead(1)
+  script.restart({ trialMs: 0 })
+  for (const id of [1, 2]) script.campaign(id)
+  script.bringUp(2)
+  script.lead(2)
+  script.wait(499)
+  expect(script.routes).toEqual([1])
+  script.wait(1)
+  expect(script.routes).toEqual([2])
+})
+
+test('leader trial - is not skipped for lack of servers', () => {
+  const script = atLeaderTrial([1, 2])
+  script.step({ type: 'connection', hasServers: false })
+  script.report(1, { type: 'handOverFailed', election: '/e' })
+  script.wait(2_000)
+  expect(script.take().slice(1)).toEqual([
+    'drain 2',
+    `answer ${failed('no server could be reached for its trial as leader')}`,
+  ])
 })
 
 test('leader trial - after a failure, the old leader counts as before', () => {

@@ -6,6 +6,9 @@ import type { ReplicaMachine } from './replica-machine.ts'
 /** How long after its first trial a successor may take to become a candidate. */
 export const CANDIDACY_TIMEOUT_MS = 5_000
 
+/** Even without a trial period, a lead function that fails at once must find the old leader still there. */
+const MIN_LEADER_TRIAL_MS = 500
+
 export interface HandOverEffect {
   readonly type: 'handOver'
   readonly replica: ReplicaMachine
@@ -79,7 +82,7 @@ export class LeaderTrial {
     })
     if (this.#awaited.length > 0) return
     this.#phase = 'leading'
-    this.wakeAtMs = nowMs + this.#times.trialMs
+    this.wakeAtMs = nowMs + Math.max(this.#times.trialMs, MIN_LEADER_TRIAL_MS)
   }
 
   #skip(election: string, reason: string): void {

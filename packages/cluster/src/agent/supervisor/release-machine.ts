@@ -43,6 +43,7 @@ export type ReleaseEffect =
       readonly failure?: string
       readonly warnings: readonly string[]
     }
+  | { readonly type: 'rollingBack'; readonly to: Release; readonly failure: string }
   /** The restart is over here, including its rollback. */
   | {
       readonly type: 'settled'
@@ -69,8 +70,7 @@ interface Restart extends RestartOrder {
 export const CATCH_UP_INTERVAL_MS = 5_000
 const CATCH_UP_TRIAL_MS = 2_000
 
-const IN_PLACE =
-  'the code was changed in place, so only the variables could be rolled back; ' +
+const OWN_FOLDER =
   'give each release its own folder, for example with git worktree, and move a link such as current'
 
 /** Each step ends at its first effects. The supervisor sends `changed` until a step has none. */
@@ -257,7 +257,7 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
   }
 
   #onOutcome(id: string, isCommitted: boolean): readonly ReleaseEffect[] {
-    const failure = 'the caller of the restart has gone'
+    const failure = 'the restart has failed on another host, or its caller has stopped it'
     if (this.#queue.some(order => order.id === id)) {
       this.#queue = this.#queue.filter(order => order.id !== id)
       return [{ type: 'settled', id, failure, warnings: [] }]
@@ -323,11 +323,17 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
     const [good, release] = [this.good!, restart.release!]
     if (restart.folder !== undefined) this.#whyBehind = `this host has failed to catch up: ${restart.failure}`
     const isInPlace = good.path === release.path
-    if (isInPlace) restart.warnings.push(IN_PLACE)
+    const hasSameVariables = haveSameVariables(good, release)
+    if (isInPlace)
+      restart.warnings.push(
+        hasSameVariables
+          ? `the code was changed in place, so it cannot be rolled back, and only variables could be; ${OWN_FOLDER}`
+          : 'only the variables could be rolled back, because both releases have the same folder',
+      )
     const answer = isInPlace ? [this.#answer(restart)] : []
-    if (isInPlace && haveSameVariables(good, release)) return [...answer, ...this.#settle(restart)]
+    if (isInPlace && hasSameVariables) return [...answer, ...this.#settle(restart)]
     restart.phase = 'rollingBack'
-    return [...answer, this.#convergeOn(good)]
+    return [...answer, { type: 'rollingBack', to: good, failure: restart.failure! }, this.#convergeOn(good)]
   }
 
   #convergeOn(release: Release): ReleaseEffect {

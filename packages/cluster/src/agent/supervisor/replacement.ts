@@ -100,9 +100,9 @@ export class Replacement {
         this.#phase = { name: 'probing' }
         return this.#old.isUp ? [{ type: 'probe', replica: this.#old }] : []
       case 'probing':
-        return this.#old.isUp && this.#listens === undefined ? undefined : this.#launch()
+        return this.#old.isUp && this.#listens === undefined ? undefined : this.#launch(nowMs)
       case 'awaitingTurn':
-        return this.#old.isUp && !this.#table.hasTurn ? undefined : this.#launch()
+        return this.#old.isUp && !this.#table.hasTurn ? undefined : this.#launch(nowMs)
       case 'launching':
         return this.#beginTrial(phase.isBeside, nowMs)
       case 'trial':
@@ -121,14 +121,16 @@ export class Replacement {
     return beside === undefined ? this.#finish() : this.#retire(beside)
   }
 
-  #launch(): readonly ReplacementEffect[] {
+  #launch(nowMs: number): readonly ReplacementEffect[] {
     const table = this.#table
     const { place, isUp } = this.#old
     const { cause, release, takesTurns } = this.#plan
     const present = table.wantedAt(place)
     // A replica may fail its check because it has stopped listening. Its successor still needs no fixed port.
     const listens = this.#listens === true || (cause === 'check' && this.#old.endpoint !== undefined)
-    if (present === undefined || (cause === 'converge' && present.release === release)) return this.#finish()
+    if (present === undefined) return this.#finish()
+    if (cause === 'converge' && present.release === release && present.ending === undefined)
+      return this.#try(present, nowMs)
     if (isUp && table.hasSparePort && (table.settings.overlap ?? listens)) {
       this.#phase = { name: 'launching', isBeside: true }
       const atLeast = listens ? Stage.listens : Stage.runs
@@ -148,7 +150,10 @@ export class Replacement {
   #beginTrial(isBeside: boolean, nowMs: number): readonly ReplacementEffect[] | undefined {
     const next = isBeside ? this.#table.beside : this.#table.wantedAt(this.#old.place)
     if (next === this.#old) return undefined
-    if (next === undefined) return this.#finish()
+    return next === undefined ? this.#finish() : this.#try(next, nowMs)
+  }
+
+  #try(next: ReplicaMachine, nowMs: number): readonly ReplacementEffect[] {
     this.next = next
     this.#phase = { name: 'trial', next, wasUp: false, deadlineMs: nowMs + TIMEOUT_FACTOR * this.#timeoutMs }
     return []
@@ -198,6 +203,9 @@ export class Replacement {
     this.wakeAtMs = trial.leaderTrial?.wakeAtMs
     if (this.wakeAtMs !== undefined) return undefined
     this.warning = trial.leaderTrial?.warning
+    // The old leader stays, because the handover may well work once the servers are back.
+    if (this.warning !== undefined && !this.#table.hasServers)
+      return this.#fail('no server could be reached for its trial as leader')
     return [{ type: 'promote', replica: next }, ...this.#retire(present, this.#plan.problem)]
   }
 

@@ -9,7 +9,7 @@ import type { ReplicaMachine } from './replica-machine.ts'
 import type { ReplicaTable } from './replica-table.ts'
 
 export interface Rollout {
-  /** `restart` replaces every replica, with a leader trial. `converge` replaces those that run another release. */
+  /** `restart` replaces every replica, with a leader trial. `converge` brings each place up with the release. */
   readonly kind: 'restart' | 'converge'
   /** Default: the files on disk. */
   readonly release?: Release | undefined
@@ -117,9 +117,13 @@ export class RolloutMachine implements Machine<RolloutEvent, RolloutEffect> {
     const table = this.#table
     const places = new Set(table.wanted.map(({ place }) => place))
     const visited = new Set<number>()
-    const isDone = (place: number): boolean =>
-      visited.has(place) ||
-      (rollout.kind === 'restart' ? !places.has(place) : table.wantedAt(place)?.release === rollout.release)
+    const isDone = (place: number): boolean => {
+      if (visited.has(place)) return true
+      if (rollout.kind === 'restart') return !places.has(place)
+      // A replica that is still starting proves nothing, and another must not stop beside it.
+      const { release, isUp } = table.wantedAt(place)!
+      return isUp && release === rollout.release
+    }
     return { ...rollout, isDone, visited, successors: [], warnings: [] }
   }
 

@@ -181,6 +181,7 @@ export class Script {
       case 'handOver':
         this.#log.push(`handOver ${id} of ${effect.election} to ${effect.to}`)
         break
+      case 'rollingBack':
       case 'changed':
       case 'decided':
       case 'ended':

@@ -42,6 +42,11 @@ async function restart(host: string | undefined, options: RestartValues, command
   checkProgramName(options.name)
   await withCluster(options, command, async (cluster, signal) => {
     const onHost = (name: string): void => say(`Replacing the copies on ${name}`)
+    signal.addEventListener('abort', () =>
+      say(
+        "The restart is interrupted. Agents with --rollback roll back, and 'conclave status' shows what runs.",
+      ),
+    )
     await cluster.restart({
       name: options.name,
       host,
