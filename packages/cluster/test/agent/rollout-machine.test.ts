@@ -415,6 +415,36 @@ test('fail open - without an overlap, stops one replica at a time, and never the
   expect([three.routes, one.routes]).toEqual([[1, 2], [1]])
 })
 
+test.each([
+  [1, true, [2]],
+  [1, false, []],
+  [2, true, [2]],
+])(
+  'fail open - with %d replicas (failOpen: %s), the port uses %j after a crash in an outage',
+  (count, failOpen, routes) => {
+    const script = Script.with(count, { failOpen })
+    const next = count + 1
+    script.list(count, 'failing')
+    script.end(1, 1)
+    script.listening.add(next)
+    script.wait(4_000)
+    script.fail(next)
+    expect(script.replicas.get(next)!.state).toBe('starting')
+    script.wait(2_000)
+    script.fail(next)
+    expect([script.routes, script.replicas.get(next)!.wasUp]).toEqual([routes, failOpen && count === 1])
+  },
+)
+
+test('fail open - a program that has never passed its check gets no requests', () => {
+  const script = new Script({ failOpen: true })
+  script.scale(1)
+  script.listening.add(1)
+  script.wait(20_000)
+  script.fail(1)
+  expect(script.states).toEqual(['1 starting'])
+})
+
 test('fail open - a last replica that no longer listens gets a successor', () => {
   const script = Script.with(1, { failOpen: true })
   script.listening.clear()

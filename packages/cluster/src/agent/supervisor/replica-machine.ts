@@ -25,6 +25,8 @@ export interface ReplicaContext {
   /** How far a replica without a check must get. */
   expectedStage(): Stage
   hasServers(): boolean
+  /** Whether the replica replaces one that has worked, and no replica of the host is up. */
+  isLastResort(): boolean
 }
 
 /** Why a replica that is up is not ready. `node` and `instance` are its own reports. */
@@ -274,6 +276,15 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
     if (this.isFailing && !(this.#context.settings.failOpen && this.isInstalled))
       this.#stop(this.#doubts.get('check'), nowMs)
     this.#reach(Stage.runs)
+    this.wasUp ||= this.#mustServeUnready
+  }
+
+  /** A replica that crashes during a shared outage must not take down the routes that still work. */
+  get #mustServeUnready(): boolean {
+    const { settings } = this.#context
+    if (!settings.failOpen || !settings.hasStablePort || this.#lacksEndpoint || !this.#doubts.has('check'))
+      return false
+    return (this.#start?.ageMs ?? -1) >= this.process!.check!.intervalMs && this.#context.isLastResort()
   }
 
   #pauseStart(pauseMs: number, nowMs: number): void {

@@ -102,11 +102,13 @@ export class ReplicaTable {
     const common = expected ?? this.#commonStage()
     // In a new place, a program may wait for the leadership before it listens.
     const learned = lastUp === undefined ? commonStage([common, Stage.connected]) : common
-    const replica = new ReplicaMachine(++this.#launches, place, {
+    const replica: ReplicaMachine = new ReplicaMachine(++this.#launches, place, {
       settings,
       startTimeout: mayHang ? new StartTimeout(startTimeout.ms) : startTimeout,
       expectedStage: () => Math.max(atLeast, learned, this.#sharedStage()) as Stage,
       hasServers: () => this.hasServers,
+      isLastResort: () =>
+        lastUp !== undefined && replica.isInstalled && !this.wanted.some(({ isUp }) => isUp),
     })
     replica.release = release
     this.running.set(replica.id, replica)
