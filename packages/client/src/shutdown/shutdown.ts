@@ -44,6 +44,8 @@ export class Shutdown {
   runningTasks: Promise<void> | undefined
   /** The signals of the functions that hold a lease. Whatever waits with such a signal ends at the hand-over. */
   readonly leaseSignals: WeakSet<AbortSignal> = new WeakSet()
+  /** Ends the connection's endless streams after a grace period. The returned function cancels this. */
+  limitStreams: (() => () => void) | undefined
   readonly #actions = new Map<Action, Step>()
   readonly #runs = new Map<Step, Promise<unknown>>()
   readonly #abandoned = deferred()

@@ -6,7 +6,7 @@
 // 4. The queues close, and then the session. So all earlier steps can still add tasks.
 
 import { checkDuration, exitOnSignal, shutdownOf, type ZooKeeper } from '@conclave/client'
-import { deferred, messageOf, sleep, UsageError } from '@conclave/core'
+import { deferred, messageOf, sleep, UsageError, type Timer } from '@conclave/core'
 import { CLOSE_TIMEOUT_MS } from './options.ts'
 
 /** How a connection shuts down. */
@@ -63,6 +63,7 @@ export class ConnectionShutdown {
     this.#connection = connection
     this.#options = options
     this.#steps = shutdownOf(connection.zk)
+    this.#steps.limitStreams = () => this.#limitStreams()
     if (options.closeOnSignal === undefined || options.closeOnSignal === false) return
     this.#steps.warnsAloud = true
     const forget = exitOnSignal(() => this.#closeWithinDeadline())
@@ -87,14 +88,31 @@ export class ConnectionShutdown {
     steps.runningTasks = undefined
     this.#tasksFinished.resolve()
     await steps.runThrough('leave')
-    const timer = steps.settings.clock.setTimer(STREAM_GRACE_MS, () =>
-      this.#connection.endStreams(steps.leaseSignals),
-    )
+    const cancelLimit = this.#limitStreams()
     await steps.runThrough('finish')
     if (steps.endsProcess) await steps.within("the program's own shutdown", () => this.#runOwnFunction())
-    timer.cancel()
     steps.add('handOver', () => this.#connection.endStreams())
     await steps.runThrough('end')
+    cancelLimit()
+  }
+
+  /** Ends the streams repeatedly, because a loop may start late. The grace period starts after the last task. */
+  #limitStreams(): () => void {
+    const { settings, leaseSignals } = this.#steps
+    let timer: Timer | undefined
+    let isCancelled = false
+    const schedule = (): void => {
+      if (isCancelled) return
+      timer = settings.clock.setTimer(STREAM_GRACE_MS, () => {
+        this.#connection.endStreams(leaseSignals)
+        schedule()
+      })
+    }
+    void this.#tasksFinished.promise.then(schedule)
+    return () => {
+      isCancelled = true
+      timer?.cancel()
+    }
   }
 
   async #runOwnFunction(): Promise<void> {

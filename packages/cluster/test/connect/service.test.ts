@@ -314,3 +314,25 @@ test('close - a running task reaches the only replica, although its port is clos
   await closing
   expect(answers).toEqual(['only', 'only'])
 })
+
+test.for(['service', 'election'])('close - ends each event loop of a leader: %s', async kind => {
+  const scene = await serviceScene()
+  const { cluster, shop } = await scene.instance('only')
+  const [queue, reading] = [cluster.queue('q'), deferred()]
+  const ended: string[] = []
+  await queue.work(() => {})
+  const candidate = kind === 'service' ? shop : cluster.election('reports')
+  const leading = candidate.lead(async () => {
+    const events = queue.events()
+    await queue.add('t')
+    for await (const _ of events) reading.resolve()
+    ended.push('first')
+    for await (const _ of queue.events());
+    // This add fails if only the end of the connection has ended the loops.
+    await queue.add('t')
+    ended.push('second')
+  })
+  await reading.promise
+  await Promise.all([cluster.close(), leading.catch(() => {})])
+  expect(ended).toEqual(['first', 'second'])
+})

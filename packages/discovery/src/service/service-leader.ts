@@ -88,7 +88,9 @@ export class ServiceLeader {
     const leading = new Campaign(this.#zk, this.#path, campaign).run(resign.signal)
     const forget = shutdown.add('leave', async () => {
       stop('closed')
+      const cancelLimit = this.#elected === undefined ? undefined : shutdown.limitStreams?.()
       await leading.catch(() => {})
+      cancelLimit?.()
       if (draining !== undefined) await sleep(clock, noticeMs)
     })
     const onAbort = (): void => stop('released')
