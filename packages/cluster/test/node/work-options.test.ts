@@ -5,6 +5,7 @@ import { HandlerTable } from '../../src/node/handlers/handler-table.ts'
 test('work - has defaults, and takes each option at its limit', () => {
   expect(resolveWork({})).toEqual({
     concurrency: 1,
+    hasExplicitConcurrency: false,
     middleware: [],
     labels: [],
     maxBlockedMs: 60_000,
@@ -26,7 +27,7 @@ test('work - has defaults, and takes each option at its limit', () => {
     healthHost: 'c',
     valuesFolder: 'd',
   }
-  expect(resolveWork({ ...own, ...settings })).toEqual({ ...own, settings })
+  expect(resolveWork({ ...own, ...settings })).toEqual({ ...own, hasExplicitConcurrency: true, settings })
 })
 
 test.each([
