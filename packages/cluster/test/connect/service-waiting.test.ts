@@ -39,7 +39,7 @@ test('fetchLeader - without a server, a new call fails at once only in a crowded
   vi.stubEnv(AGENT_LINK_VARIABLE, links.address).stubEnv(AGENT_VERDICTS_VARIABLE, '1')
   onTestFinished(() => void vi.unstubAllEnvs())
   const setCrowded = async (isCrowded: boolean): Promise<void> => {
-    links.publish({ state: 'ready', isVouched: true, isCrowded })
+    links.publish({ type: 'verdict', verdict: { state: 'ready', isVouched: true, isCrowded } })
     await awaitAgentVerdict()
     await eventually(() => agentVerdict()?.isCrowded === isCrowded)
   }
