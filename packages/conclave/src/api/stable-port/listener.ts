@@ -1,5 +1,5 @@
 import type { Server } from 'node:http'
-import { Server as TcpServer, type ListenOptions } from 'node:net'
+import { Server as TcpServer, type ListenOptions, type Socket } from 'node:net'
 import { GracefulStop } from './graceful-stop.ts'
 
 const BIND_RETRY_DELAY_MS = 500
@@ -9,7 +9,7 @@ const BACKLOG_TIMEOUT_MS = 400
 export interface ListenerOptions {
   readonly address: ListenOptions
   /** The listener tries again by itself. */
-  readonly onBindFailure: (error: Error) => void
+  readonly onBindFailure: (error: NodeJS.ErrnoException) => void
   readonly onAcceptFailure: (error: Error) => void
   readonly idleGraceMs?: number | undefined
 }
@@ -19,8 +19,10 @@ export class Listener {
   readonly #server: Server
   readonly #options: ListenerOptions
   readonly #gracefulStop: GracefulStop
+  readonly #connections = new Set<Socket>()
   #state: 'closed' | 'binding' | 'open' | 'emptyingBacklog' | 'endingConnections' = 'closed'
   #shouldListen = false
+  #isClosed = false
   #hasAccepted = false
   #retry: NodeJS.Timeout | undefined
   readonly #stopWaiters: (() => void)[] = []
@@ -29,7 +31,11 @@ export class Listener {
     this.#server = server
     this.#options = options
     this.#gracefulStop = new GracefulStop(server, options.idleGraceMs)
-    server.on('connection', () => (this.#hasAccepted = true))
+    server.on('connection', (socket: Socket) => {
+      this.#hasAccepted = true
+      this.#connections.add(socket.on('close', () => this.#connections.delete(socket)))
+      if (this.#isClosed) socket.destroy()
+    })
     server.on('listening', () => {
       this.#state = 'open'
       if (!this.#shouldListen) this.#emptyBacklog()
@@ -47,7 +53,11 @@ export class Listener {
     clearTimeout(this.#retry)
     this.#gracefulStop.cancel()
     this.#state = 'binding'
-    this.#server.listen(this.#options.address)
+    try {
+      this.#server.listen(this.#options.address)
+    } catch (error) {
+      this.#onBindFailure(error as Error)
+    }
   }
 
   /** Resolves when no connection can bring another request, or at the next `open`. */
@@ -58,6 +68,15 @@ export class Listener {
     if (this.#state === 'open') this.#emptyBacklog()
     else if (this.#state === 'closed') this.#endConnections()
     return stopped
+  }
+
+  /** Cuts all connections, and frees the address for good. */
+  async close(): Promise<void> {
+    this.#isClosed = true
+    for (const socket of this.#connections) socket.destroy()
+    await this.stop()
+    // This also stops the timer that checks the server's connections.
+    this.#server.close()
   }
 
   #onBindFailure(error: Error): void {

@@ -1,24 +1,27 @@
 import type { StablePortEvent, StablePortOptions } from '@conclave/cluster'
 import type { Endpoint } from '@conclave/core'
 
-export interface ProxyData {
-  readonly options: StablePortOptions
-  /** Whether a failure of the first bind ends the thread. Otherwise the thread keeps trying. */
-  readonly mustBind: boolean
+/** All ports of a process share one thread, so each message names its port. */
+export interface Envelope<Message> {
+  readonly portId: number
+  readonly message: Message
 }
 
 export type ToProxy =
+  /** Comes first. The port binds at `listen`. */
+  | { readonly type: 'create'; readonly options: StablePortOptions }
   | { readonly type: 'route'; readonly replicas: readonly Endpoint[] }
   | { readonly type: 'drain'; readonly id: number; readonly port: number }
   | { readonly type: 'listen' }
   | { readonly type: 'stopListening'; readonly id: number }
-  /** The thread reports its last failures, and exits. */
-  | { readonly type: 'close' }
+  /** Comes last. The port cuts its connections, and reports its last failures. */
+  | { readonly type: 'close'; readonly id: number }
 
 export type FromProxy =
   | { readonly type: 'listening' }
-  | { readonly type: 'bindFailed'; readonly reason: string }
-  /** Answers `drain` and `stopListening`. */
+  /** The port keeps trying until it is closed. */
+  | { readonly type: 'bindFailed'; readonly reason: string; readonly code: string | undefined }
+  /** Answers the message with this `id`. */
   | { readonly type: 'done'; readonly id: number }
   | StablePortEvent
   /** How many requests or connections have failed for this reason since the last report. */

@@ -1,28 +1,17 @@
-import { once } from 'node:events'
 import { isDeepStrictEqual } from 'node:util'
-import { Worker } from 'node:worker_threads'
 import type { OpenStablePort, StablePort, StablePortEvent, StablePortOptions } from '@conclave/cluster'
-import {
-  codeOf,
-  formatEndpoint,
-  ListenError,
-  messageOf,
-  nodeClock,
-  type Endpoint,
-  type Logger,
-  type Timer,
-} from '@conclave/core'
-import { builtModule } from '../../built-module.ts'
-import type { FromProxy, ProxyData, ToProxy } from './messages.ts'
+import { codeOf, formatEndpoint, ListenError, messageOf, type Endpoint, type Logger } from '@conclave/core'
+import type { FromProxy, ToProxy } from './messages.ts'
+import { SharedThread, type ThreadUser } from './shared-thread.ts'
 
-const RESPAWN_DELAY_MS = 1_000
+const thread = new SharedThread()
 
-/** Starts the proxy in a worker thread, so that traffic cannot delay healing or cost the agent its session. */
+/** Opens a port in the process's proxy thread, where traffic cannot delay healing or cost the agent its session. */
 export const openStablePort: OpenStablePort = async (options, logger, onEvent) => {
   const { host = '127.0.0.1', port } = options
-  const proxy = new ProxyThread({ ...options, host }, logger, onEvent)
+  const proxy = new PortHandle({ ...options, host }, logger, onEvent)
   try {
-    await once(proxy.spawn(), 'message')
+    await proxy.open()
   } catch (error) {
     await proxy.close()
     const failure = new ListenError({ host, port }, error)
@@ -34,8 +23,9 @@ export const openStablePort: OpenStablePort = async (options, logger, onEvent) =
   return proxy
 }
 
-class ProxyThread implements StablePort {
-  readonly #program = builtModule('program/proxy-thread')
+/** The agent's side of a port. It keeps the port's state, so that a new thread can take over. */
+class PortHandle implements StablePort, ThreadUser {
+  readonly #portId = thread.add(this)
   readonly #options: StablePortOptions
   readonly #logger: Logger
   readonly #onEvent: (event: StablePortEvent) => void
@@ -43,12 +33,11 @@ class ProxyThread implements StablePort {
   readonly #crowdedPorts = new Set<number>()
   #nextId = 0
   #replicas: readonly Endpoint[] = []
-  #thread: Worker | undefined
-  #respawn: Timer | undefined
-  #hasListened = false
+  /** Set until the first bind succeeds. */
+  #opening: { resolve(): void; reject(error: unknown): void } | undefined
   #shouldListen = true
   #isBindFailing = false
-  #isClosed = false
+  #closed: Promise<void> | undefined
 
   constructor(options: StablePortOptions, logger: Logger, onEvent: (event: StablePortEvent) => void) {
     this.#options = options
@@ -56,23 +45,11 @@ class ProxyThread implements StablePort {
     this.#onEvent = onEvent
   }
 
-  spawn(): Worker {
-    const workerData: ProxyData = { options: this.#options, mustBind: !this.#hasListened }
-    this.#thread = new Worker(this.#program, { workerData, execArgv: [] })
-      .on('message', (message: FromProxy) => this.#onMessage(message))
-      .on('error', error => {
-        if (this.#hasListened)
-          this.#logger.log('error', 'the port has failed, and opens again', { reason: messageOf(error) })
-      })
-      .on('exit', () => {
-        this.#thread = undefined
-        for (const id of this.#awaited.keys()) this.#onMessage({ type: 'done', id })
-        for (const port of this.#crowdedPorts) this.#onMessage({ type: 'crowded', port, isCrowded: false })
-        if (!this.#isClosed) this.#respawn = nodeClock.setTimer(RESPAWN_DELAY_MS, () => this.spawn())
-      })
-    this.#send({ type: 'route', replicas: this.#replicas })
-    if (this.#shouldListen) this.#send({ type: 'listen' })
-    return this.#thread
+  open(): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.#opening = { resolve, reject }
+      thread.start(this.#portId)
+    })
   }
 
   route(replicas: readonly Endpoint[]): void {
@@ -94,33 +71,39 @@ class ProxyThread implements StablePort {
     this.#shouldListen = true
   }
 
-  async close(): Promise<void> {
-    const thread = this.#thread
-    this.#isClosed = true
-    this.#respawn?.cancel()
-    this.#send({ type: 'close' })
-    if (thread !== undefined) await new Promise(resolve => thread.once('exit', resolve))
+  close(): Promise<void> {
+    this.#closed ??= this.#ask({ type: 'close', id: this.#nextId++ }).then(() => {
+      this.#resolveAwaited()
+      return thread.remove(this.#portId)
+    })
+    return this.#closed
   }
 
-  #send(message: ToProxy): void {
-    this.#thread?.postMessage(message)
+  onThreadStart(): void {
+    this.#send({ type: 'create', options: this.#options })
+    this.#send({ type: 'route', replicas: this.#replicas })
+    if (this.#shouldListen) this.#send({ type: 'listen' })
   }
 
-  /** Resolves when the thread has answered or exited. */
-  async #ask(message: ToProxy & { readonly id: number }): Promise<void> {
-    if (this.#thread === undefined) return
-    this.#send(message)
-    await new Promise<void>(resolve => this.#awaited.set(message.id, resolve))
+  onThreadExit(error: unknown): void {
+    if (this.#opening !== undefined) this.#opening.reject(error)
+    else if (this.#closed === undefined)
+      this.#logger.log('error', 'the port has failed, and opens again', { reason: messageOf(error) })
+    this.#resolveAwaited()
+    for (const port of this.#crowdedPorts) this.onMessage({ type: 'crowded', port, isCrowded: false })
   }
 
-  #onMessage(message: FromProxy): void {
+  onMessage(message: FromProxy): void {
     switch (message.type) {
       case 'listening':
         if (this.#isBindFailing) this.#logger.log('info', 'the port is open again')
-        this.#hasListened = true
+        this.#opening?.resolve()
+        this.#opening = undefined
         this.#isBindFailing = false
         return
       case 'bindFailed':
+        if (this.#opening !== undefined)
+          return this.#opening.reject(Object.assign(new Error(message.reason), { code: message.code }))
         if (!this.#isBindFailing)
           this.#logger.log('error', 'cannot open the port; retrying', { reason: message.reason })
         this.#isBindFailing = true
@@ -141,5 +124,20 @@ class ProxyThread implements StablePort {
           count: message.count,
         })
     }
+  }
+
+  #send(message: ToProxy): void {
+    if (this.#closed === undefined) thread.send(this.#portId, message)
+  }
+
+  /** Resolves when the thread has answered or exited, or the port has closed. */
+  async #ask(message: ToProxy & { readonly id: number }): Promise<void> {
+    if (!thread.isRunning || this.#closed !== undefined) return
+    this.#send(message)
+    await new Promise<void>(resolve => this.#awaited.set(message.id, resolve))
+  }
+
+  #resolveAwaited(): void {
+    for (const id of this.#awaited.keys()) this.onMessage({ type: 'done', id })
   }
 }

@@ -1,0 +1,71 @@
+// @module-tag ci
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import { connect, type AddressInfo } from 'node:net'
+import type { Worker } from 'node:worker_threads'
+import { silentLogger } from '@conclave/core'
+import { eventually, freePort } from '@conclave/testing'
+import { expect, onTestFinished, test } from 'vitest'
+import { openStablePort } from '../src/api/stable-port/open-stable-port.ts'
+
+const host = '127.0.0.1'
+
+function watchThreads(): Worker[] {
+  const threads: Worker[] = []
+  const add = (thread: Worker): void => void threads.push(thread)
+  process.on('worker', add)
+  onTestFinished(() => void process.off('worker', add))
+  return threads
+}
+
+/** The replica answers `/` with its name, and never answers another path. */
+async function openApp(name: string, wantedPort?: number) {
+  const replica = createServer(({ url }, response) => url === '/' && response.end(name))
+  await once(replica.listen(0, host), 'listening')
+  onTestFinished(() => replica.close().closeAllConnections())
+  const port = wantedPort ?? (await freePort())
+  const stablePort = await openStablePort({ port }, silentLogger, () => {})
+  onTestFinished(() => stablePort.close())
+  const replicaPort = (replica.address() as AddressInfo).port
+  stablePort.route([{ host, port: replicaPort }])
+  const serves = () =>
+    eventually(async () => expect(await (await fetch(`http://${host}:${port}/`)).text()).toBe(name))
+  return { port, stablePort, replica, replicaPort, serves }
+}
+
+test('stable port - all ports share one thread, which ends with the last port', async () => {
+  const threads = watchThreads()
+  const [a, b] = await Promise.all([openApp('a'), openApp('b')])
+  await Promise.all([a.serves(), b.serves()])
+  const client = connect(a.port, host).on('error', () => {})
+  client.resume().write('GET /never HTTP/1.1\r\nHost: a\r\n\r\n')
+  const [, response] = await once(a.replica, 'request')
+  await Promise.all([
+    a.stablePort.drain(a.replicaPort),
+    a.stablePort.close(),
+    once(response, 'close'),
+    new Promise(resolve => client.on('close', resolve)),
+  ])
+  const successor = await openApp('c', a.port)
+  await Promise.all([b.serves(), successor.serves()])
+  await Promise.all([b.stablePort.close(), successor.stablePort.close()])
+  expect(threads.map(thread => thread.threadId)).toEqual([-1])
+  await (await openApp('d')).serves()
+})
+
+test('stable port - a port that cannot bind leaves the others alone', async () => {
+  const threads = watchThreads()
+  const a = await openApp('a')
+  await expect(openApp('b', a.port)).rejects.toThrow('the port is in use; choose another')
+  await expect(openApp('c', 70_000)).rejects.toThrow('cannot listen on')
+  await a.serves()
+  expect(threads).toHaveLength(1)
+})
+
+test('stable port - a new thread reopens all ports of a dead thread', async () => {
+  const threads = watchThreads()
+  const apps = await Promise.all([openApp('a'), openApp('b')])
+  await threads[0]!.terminate()
+  await Promise.all(apps.map(app => app.serves()))
+  expect(threads).toHaveLength(2)
+})
