@@ -23,17 +23,26 @@ export const NOT_LEADER_HEADER = 'conclave-not-leader'
 
 /**
  * `Service.asLeader` has not called its function, because this process does not lead. Answer the request with `statusCode` and
- * `headers`. The default error handlers of Fastify and Express do that.
+ * `headers`. The default error handlers of Fastify, Express, Koa and Hono do that. NestJS needs an exception filter.
  */
 export class NotLeaderError extends ConclaveError {
   override readonly name = 'NotLeaderError'
   /** The HTTP status of the response. */
   readonly statusCode = 503
+  /** The same as `statusCode`. NestJS reads both. */
+  readonly status = 503
+  /** Marks the error as expected, so that Koa does not log it. */
+  readonly expose = true
   /** Tells `fetchLeader` that the request was not processed. */
   readonly headers: Readonly<Record<string, string>>
 
   constructor(serviceName: string, sender: string = 'true') {
     super(`this process is not the leader of ${serviceName}`, { code: 'NOT_LEADER', retryable: true })
     this.headers = { [NOT_LEADER_HEADER]: sender }
+  }
+
+  /** Returns the response for this error. Hono's default error handler calls it. */
+  getResponse(): Response {
+    return new Response(this.message, { status: this.statusCode, headers: this.headers })
   }
 }
