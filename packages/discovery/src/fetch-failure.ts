@@ -11,10 +11,19 @@ export function isFailureToConnect(error: unknown): boolean {
   })
 }
 
+/** The Fetch standard blocks the ports of some other protocols, such as 6000. This error has no code. */
+export function isBlockedPort(error: unknown): boolean {
+  return messageOf(causeOf(error)) === 'bad port'
+}
+
 /** Returns why `fetch` failed. The error's own message omits the cause. */
 export function reasonOf(error: unknown): string {
-  const cause = types.isNativeError(error) && error.cause !== undefined ? error.cause : error
-  return messageOf(errorsOf(cause)[0])
+  if (isBlockedPort(error)) return 'the Fetch standard blocks this port ("bad port"), so choose another'
+  return messageOf(causeOf(error)) || messageOf(error)
+}
+
+export function causeOf(error: unknown): unknown {
+  return errorsOf(types.isNativeError(error) && error.cause !== undefined ? error.cause : error)[0]
 }
 
 /** Several errors mean that several addresses of the host were tried. Under Jest, they belong to another realm. */

@@ -1,7 +1,8 @@
 import { ServiceUnavailableError } from '../errors.ts'
 import { reasonOf } from '../fetch-failure.ts'
 import type { ServiceInstance } from '../service-instance.ts'
-import type { ServiceRequest } from './service-request.ts'
+import type { Fault } from './failure-rules.ts'
+import type { Attempt, ServiceRequest } from './service-request.ts'
 
 /** The part of a `ServiceProvider` that chooses instances. */
 interface Chooser {
@@ -38,26 +39,25 @@ export async function fetchFromService(
   const tried = new Set<string>()
   // Other libraries announce no departure, so a lost instance may still answer. Without an alternative, the request waits.
   const hasAlternative = (): boolean => request.mayRepeat && provider.current.some(({ id }) => !tried.has(id))
-  let response: Response | undefined
-  let cause: unknown
+  let attempt: Attempt | undefined
+  request.signal?.throwIfAborted()
   do {
     const instance = provider.pick({ key: request.key, except: tried })
     if (instance === undefined) break
     tried.add(instance.id)
-    await response?.body?.cancel()
-    const attempt = await request.send(instance, () => isLost(instance) && hasAlternative())
-    response = attempt.response
-    cause = attempt.error
+    attempt?.response?.body?.cancel().catch(() => {})
+    attempt = await request.send(instance, () => isLost(instance) && hasAlternative())
+    const { response, fault } = attempt
     if (response !== undefined && !FAILURE_STATUSES.has(response.status)) {
       provider.reportSuccess(instance)
       return response
     }
-    provider.reportFailure(instance)
+    if (fault !== 'response') provider.reportFailure(instance)
     request.signal?.throwIfAborted()
   } while (request.mayRepeat)
-  if (response !== undefined) return response
-  if (tried.size === 0) throw new ServiceUnavailableError(`no instance of ${serviceName} is up`)
-  throw unreachable(serviceName, cause, request.deliveries > 0)
+  if (attempt === undefined) throw new ServiceUnavailableError(`no instance of ${serviceName} is up`)
+  if (attempt.response !== undefined) return attempt.response
+  throw failureOf(serviceName, attempt, request.deliveries > 0)
 }
 
 /** Sends a request once to each instance. */
@@ -67,17 +67,31 @@ export function fetchFromAll(
 ): Promise<InstanceResponse[]> {
   return Promise.all(
     provider.current.map(async (instance): Promise<InstanceResponse> => {
-      const { response, error, wasSent } = await request.send(instance, () => isLost(instance))
-      if (response !== undefined) return { instance, response }
-      provider.reportFailure(instance)
-      return { instance, error: unreachable(`the instance ${instance.id} of ${serviceName}`, error, wasSent) }
+      const attempt = await request.send(instance, () => isLost(instance))
+      if (attempt.response !== undefined) return { instance, response: attempt.response }
+      if (attempt.fault !== 'response') provider.reportFailure(instance)
+      const what = `the instance ${instance.id} of ${serviceName}`
+      return { instance, error: failureOf(what, attempt, attempt.wasSent) }
     }),
   )
 }
 
-export function unreachable(what: string, cause: unknown, wasSent: boolean): ServiceUnavailableError {
-  return new ServiceUnavailableError(`${what} cannot be reached: ${reasonOf(cause)}`, {
+/** `wasSent` covers all attempts of the call. */
+export function failureOf(
+  what: string,
+  { error, fault }: { readonly error: unknown; readonly fault: Fault },
+  wasSent: boolean,
+): ServiceUnavailableError {
+  return new ServiceUnavailableError(describe(what, fault, reasonOf(error)), {
     outcome: wasSent ? 'unknown' : 'not-applied',
-    cause,
+    cause: error,
   })
+}
+
+function describe(what: string, fault: Fault, reason: string): string {
+  if (fault === 'address') return `fetch refuses to call ${what}: ${reason}`
+  if (fault === 'response') return `${what} has answered, but fetch rejects the response: ${reason}`
+  if (fault === 'limit')
+    return `${what} has not answered within the time limit of fetch: raise attemptTimeoutMs, or the headersTimeout of a custom fetch`
+  return `${what} cannot be reached: ${reason}`
 }

@@ -181,7 +181,7 @@ export class ServiceProvider {
    */
   async fetch(path: string, init: ServiceRequestInit = {}): Promise<Response> {
     const transport = { clock: this.#platform.clock, fetch: this.#fetch }
-    return fetchFromService(requestContextOf(this), new ServiceRequest(transport, path, init))
+    return fetchFromService(requestContextOf(this), new ServiceRequest(transport, path, init ?? {}))
   }
 
   static {

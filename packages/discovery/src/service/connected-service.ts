@@ -14,6 +14,7 @@ import type { Leadership } from '@conclave/recipes'
 import { NOTICE_MS } from '../leave-on-close.ts'
 import { electionOf, serviceNameOf } from '../problems/problem-record.ts'
 import { ProblemReporter } from '../problems/problem-reporter.ts'
+import { membersOf } from '../provider/request-options.ts'
 import {
   fetchFromAll,
   fetchFromService,
@@ -146,12 +147,13 @@ export class ConnectedService implements Service {
   /** The deadline ends with this call, so it never cuts a response body. */
   async #send<Result>(
     path: string,
-    given: ServiceFetchInit = {},
+    options: ServiceFetchInit | undefined,
     send: (request: ServiceRequest) => Promise<Result>,
   ): Promise<Result> {
+    const given = options ?? {}
     if (!isRecord(given as unknown)) throw new UsageError('the options of a request must be an object')
     if ('timeout' in given) throw new UsageError("a request has no option 'timeout'; use 'timeoutMs'")
-    const { timeoutMs = FETCH_TIMEOUT_MS, ...init } = given
+    const { timeoutMs = FETCH_TIMEOUT_MS, ...init } = membersOf(given)
     checkDuration('timeoutMs', timeoutMs)
     checkDuration('attemptTimeoutMs', init.attemptTimeoutMs)
     if (this.#zk.state === 'closed') throw new ClosedError(`the connection of the service ${this.name}`)
@@ -161,7 +163,7 @@ export class ConnectedService implements Service {
       { clock, fetch: this.#options.fetch ?? fetch, observer: this.#problems },
       path,
       init,
-      deadline.signal,
+      { signal: deadline.signal, timeoutMs },
     )
     const timer = clock.setTimer(timeoutMs, () => {
       const outcome = request.deliveries === 0 ? 'not-applied' : 'unknown'
@@ -169,6 +171,8 @@ export class ConnectedService implements Service {
     })
     try {
       return await send(request)
+    } catch (error) {
+      throw request.withOutcome(error)
     } finally {
       timer.cancel()
     }

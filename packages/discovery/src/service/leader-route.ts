@@ -11,7 +11,7 @@ import {
 import { LeaderElection, type Leader } from '@conclave/recipes'
 import { ServiceUnavailableError } from '../errors.ts'
 import { reasonOf } from '../fetch-failure.ts'
-import { unreachable } from '../provider/service-fetch.ts'
+import { failureOf } from '../provider/service-fetch.ts'
 import type { ServiceRequest } from '../provider/service-request.ts'
 import { decodeAddress, isDeclinedBy } from './leader-address.ts'
 import { ProbeGate, RETRY_DELAYS } from './probe-gate.ts'
@@ -102,14 +102,15 @@ export class LeaderRoute {
       )
     const isReplaced = (): boolean =>
       this.#leader !== null && this.#leader.fencingToken !== leader.fencingToken
-    const { response, error, wasSent } = await request.send(address, isReplaced)
+    const attempt = await request.send(address, isReplaced)
+    const { response, error, wasSent } = attempt
     if (response === undefined) {
       request.signal?.throwIfAborted()
-      if (!request.mayRepeat) throw unreachable(`the leader of ${this.#name}`, error, true)
+      if (!request.mayRepeat || attempt.fault === 'address')
+        throw failureOf(`the leader of ${this.#name}`, attempt, request.deliveries > 0)
       return { obstacle: `its leader cannot be reached: ${reasonOf(error)}`, wasDelivered: wasSent }
     }
-    if (!isDeclinedBy(response, this.#path, address)) return { response }
-    request.onDeclined()
+    if (!isDeclinedBy(response, this.#path, address) || !request.onDeclined(response)) return { response }
     response.body?.cancel().catch(() => {})
     return { obstacle: 'its last leader is resigning', wasDelivered: false }
   }
