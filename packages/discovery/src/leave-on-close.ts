@@ -2,6 +2,7 @@ import { checkDuration, shutdownOf, type ZooKeeper } from '@conclave/client'
 import { sleep, UsageError, type Endpoint, type Timer } from '@conclave/core'
 import { awaitBriefly, type WaitOptions } from '@conclave/recipes'
 import { keepForRunningTasks, type ListedInstance } from './draining-instances.ts'
+import { Http2Sessions } from './http2-sessions.ts'
 
 /** A server of `node:http`, `node:https`, `node:http2` or `node:net`. */
 export interface ClosableServer {
@@ -15,6 +16,8 @@ export interface ClosableServer {
 
 /** A server that can close its own port early, because the running tasks of its process get another port. */
 export interface TaskServer extends ClosableServer {
+  /** Those of the server behind this adapter. */
+  readonly http2Sessions?: Http2Sessions
   openTaskPort?(runningTasks: Promise<void>): Promise<Endpoint | undefined>
 }
 
@@ -55,6 +58,7 @@ export function leaveOnClose(
     )
   }
   const shutdown = shutdownOf(zk)
+  if (server !== undefined) sessionsOf(server)
   return shutdown.add('leave', async () => {
     const hasTaskPort = await serveRunningTasks(zk, server, listed())
     if (server !== undefined) shutdown.add('finish', () => finishRequests(zk, server, hasTaskPort))
@@ -95,6 +99,7 @@ async function finishRequests(zk: ZooKeeper, server: ClosableServer, hasTaskPort
   let timer: Timer | undefined
   const sweep = (): void => {
     server.closeIdleConnections?.()
+    sessionsOf(server).close()
     timer = zk.platform.clock.setTimer(SWEEP_MS, sweep)
   }
   sweep()
@@ -106,4 +111,10 @@ async function finishRequests(zk: ZooKeeper, server: ClosableServer, hasTaskPort
   timer?.cancel()
   await shutdown.runningTasks
   server.closeAllConnections?.()
+  sessionsOf(server).destroy()
+}
+
+/** The first call starts to track the sessions. */
+function sessionsOf(server: TaskServer): Http2Sessions {
+  return server.http2Sessions ?? Http2Sessions.of(server)
 }

@@ -21,7 +21,7 @@ export interface ServiceRequestInit extends RequestInit {
   /** The routing key for `consistentHash`. */
   readonly key?: string | undefined
   /**
-   * Whether the service may get the request twice. Default: `true` for GET, HEAD, OPTIONS, TRACE, PUT and
+   * Whether the service may get the request twice. Default: `true` for GET, HEAD, OPTIONS, PUT and
    * DELETE, and for requests with the header `Idempotency-Key`.
    */
   readonly isIdempotent?: boolean | undefined

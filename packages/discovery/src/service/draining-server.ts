@@ -2,6 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Server, Socket } from 'node:net'
 import { shutdownOf, type ZooKeeper } from '@conclave/client'
 import { UsageError, type Endpoint } from '@conclave/core'
+import { Http2Sessions } from '../http2-sessions.ts'
 import type { ClosableServer, TaskServer } from '../leave-on-close.ts'
 import { openTaskPort } from './task-port.ts'
 
@@ -9,6 +10,7 @@ const adapters = new WeakMap<Server, DrainingServer>()
 
 /** Also ends the connections that `server.close` would wait for without end. */
 export class DrainingServer implements TaskServer {
+  readonly http2Sessions: Http2Sessions
   readonly #server: Server & ClosableServer
   readonly #sockets = new Set<Socket>()
   readonly #responses = new Set<ServerResponse>()
@@ -29,6 +31,7 @@ export class DrainingServer implements TaskServer {
   private constructor(zk: ZooKeeper, server: Server) {
     const shutdown = shutdownOf(zk)
     this.#server = server
+    this.http2Sessions = Http2Sessions.of(server)
     server.on('connection', socket => keepUntilClosed(this.#sockets, socket))
     // On an HTTP/2 server that only handles streams, a listener would switch the compatibility API on.
     if (server.listenerCount('request') === 0) return
