@@ -1,4 +1,4 @@
-import { codeOf, onStopSignal } from '@conclave/core'
+import { codeOf, exitCodeOf, onStopSignal } from '@conclave/core'
 
 type Close = () => Promise<void>
 
@@ -8,6 +8,8 @@ let stopListening: (() => void) | undefined
 
 /** The codes with which a wait ends when its client or its recipe closes. */
 const CLOSED_CODES: ReadonlySet<string | undefined> = new Set(['CLIENT_CLOSED', 'CLOSED', 'LEASE_ENDED'])
+
+const SIGNAL_EXIT_CODES = (['SIGTERM', 'SIGINT', 'SIGHUP'] as const).map(exitCodeOf)
 
 /**
  * When the process is asked to end, calls every registered function, and exits after the last one. Returns a function that
@@ -31,7 +33,16 @@ export function exitOnSignal(
 
 function closeAll(): void {
   process.off('uncaughtException', ignoreEndedWait).on('uncaughtException', ignoreEndedWait)
+  process.off('exit', reportSecondSignal).on('exit', reportSecondSignal)
   void Promise.allSettled([...closers].map(close => close())).then(() => process.exit())
+}
+
+/** A framework may send the second signal by itself. `emitWarning` would be too late here, because it is asynchronous. */
+function reportSecondSignal(code: number): void {
+  if (closers.size === 0 || !SIGNAL_EXIT_CODES.includes(code)) return
+  process.stderr.write(
+    "conclave: a second signal has cut the graceful shutdown short. If nobody sent one, remove other signal handlers, such as NestJS's enableShutdownHooks\n",
+  )
 }
 
 /** The shutdown rejects whatever the program awaits, such as a lock. That must not cut the shutdown short. */
