@@ -27,6 +27,22 @@ export const PROGRAMS = {
   consul: { conda: ['consul'], isForTests: true },
   deno: { conda: ['deno'], isForTests: true },
   dig: { debian: ['bind9-dnsutils'], isForTests: true },
+  frameworks: {
+    npm: [
+      '@hono/node-server@1.19.20',
+      '@nestjs/common@12.8.0',
+      '@nestjs/core@12.8.0',
+      '@nestjs/platform-express@12.6.3',
+      '@nestjs/platform-fastify@12.6.3',
+      'express@5.3.0',
+      'fastify@5.12.10',
+      'hono@4.13.28',
+      'koa@3.3.1',
+      'reflect-metadata@0.2.2',
+      'rxjs@7.8.2',
+    ],
+    isForTests: true,
+  },
   gunicorn: { debian: ['gunicorn'], isForTests: true },
   haproxy: { debian: ['haproxy'], isForTests: true },
   // Only its source, which has its schemas.

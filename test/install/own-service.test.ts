@@ -2,7 +2,7 @@
 
 import { cpSync, existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { ApacheZooKeeper, eventually, inMemoryServer } from '@conclave/testing'
+import { ApacheZooKeeper, eventually } from '@conclave/testing'
 import { connectCluster, defaultDataFolder } from 'conclave'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { SteadyLoad } from '../../bench/service/steady-load.ts'
@@ -34,7 +34,7 @@ await app.listen`,
 const installed = new Project()
 beforeAll(async () => {
   cpSync(join(root, 'examples/shop'), installed.folder, { recursive: true })
-  await installed.install('--ignore-scripts', await installed.pack('--no-parts'), 'express@5.3.0')
+  await installed.install('--ignore-scripts', await installed.pack('--no-parts'))
 }, 900_000)
 afterAll(() => installed[Symbol.asyncDispose]())
 
@@ -197,25 +197,3 @@ async function followGuide(connect: string | undefined): Promise<void> {
   expect(await load.stop()).toEqual([])
   expect((await shop.up.terminate(60_000)).code).toBe(0)
 }
-
-test.for(['express()', 'createServer('])(
-  'own service - the lines for %s tell a leader from a follower',
-  async mark => {
-    await using server = await inMemoryServer()
-    const [, lines] = [...GUIDE.matchAll(/^```js\n([^]*?)^```/gm)].find(([block]) => block.includes(mark))!
-    installed.write({
-      'other.js': `import { createServer } from 'node:http'
-import { connectCluster } from 'conclave'
-import express from 'express'
-const cluster = await connectCluster({ connect: '${server.connectString}' })
-const [shop, port, host, gather] = [cluster.service('shop'), 0, '127.0.0.1', () => 'hits']
-${lines}
-const declined = await shop.fetch('/gather', { method: 'POST' })
-console.log(declined.status, declined.headers.has('conclave-not-leader'))
-void shop.lead()
-console.log(await (await shop.fetchLeader('/gather', { method: 'POST' })).json())
-await cluster.close()`,
-    })
-    expect(await installed.run([process.execPath, 'other.js'])).toEqual(['503 true', 'hits'])
-  },
-)
