@@ -43,3 +43,6 @@ test.for([
 
 test('model of the guides - a bulk action counts a child whose outcome a fold has packed meanwhile', () =>
   checkModel(['removals', 'shelves', 1], 5_177, 2))
+
+test('model of the guides - a task that began just before a takeover uses no turn of the new round', () =>
+  checkModel(['crashes', 'takeovers', 1], 96_683, 2))

@@ -46,6 +46,9 @@ export class Comparison {
   /** The contenders that were in the store after the last action. */
   #shelved: readonly Task[] = []
   readonly #begun: Task[] = []
+  /** The attempts of this action that began before its leader died. */
+  readonly #ofDeadLeader = new Set<HeldAttempt>()
+  #hasInheritedHeldTasks = false
   /** The failure tasks that have appeared since the last action. */
   #reports: Handle[] = []
 
@@ -61,6 +64,14 @@ export class Comparison {
   /** An id that stands for another task lasts only as long as an outcome. */
   forgetStandIns(): void {
     this.handles = this.handles.filter(({ id, task }) => task.state !== 'replaced' && id === this.idOf(task))
+  }
+
+  /** The leader is about to die within an action. The tasks that it has handed out use no turn in its successor's round. */
+  loseLeader(): void {
+    this.#model.changeLeader()
+    for (const attempt of [...this.attempts.values(), ...this.#system.programs.begun])
+      this.#ofDeadLeader.add(attempt)
+    this.#hasInheritedHeldTasks = this.#system.hasHeldTasks
   }
 
   /** Lets a few seconds pass, if the system needs them to catch up. An attempt that must not begin fails at once. */
@@ -79,7 +90,7 @@ export class Comparison {
         if (round === PATIENCE_MS.length - 1) throw error
       }
     }
-    this.#judgeTurns(hadHeldTasks)
+    this.#judgeTurns(hadHeldTasks || this.#hasInheritedHeldTasks)
   }
 
   /** The lists of ended tasks read all outcomes, so they are compared only once. */
@@ -211,7 +222,8 @@ export class Comparison {
       if (!contenders.includes(other) || !this.#contenders.includes(other)) other.overtakenBy = []
       else
         for (const task of this.#begun) {
-          const reason = this.#model.overtake(task, other, !hadHeldTasks)
+          const usesTurn = !hadHeldTasks && !this.#ofDeadLeader.has(this.attempts.get(task)!)
+          const reason = this.#model.overtake(task, other, usesTurn)
           if (reason !== undefined)
             throw new Error(`${task.label} has begun before ${other.label}, although ${reason}`)
         }
@@ -222,6 +234,8 @@ export class Comparison {
     this.#shelved = shelved
     this.#contenders = contenders
     this.#begun.length = 0
+    this.#ofDeadLeader.clear()
+    this.#hasInheritedHeldTasks = false
   }
 
   #compare({ infos, queues }: Seen): void {

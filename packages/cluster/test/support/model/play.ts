@@ -155,9 +155,9 @@ class Player {
     const { world } = this.#system
     world.onWrite = leader => {
       if (--moment !== 0) return 'pass'
+      this.#comparison.loseLeader()
       world.kill(leader)
       this.#system.addCandidate()
-      this.#model.changeLeader()
       return 'cut'
     }
   }
