@@ -12,10 +12,11 @@ async function resultOf(stage: Stage, text: string, options: string = '{}'): Pro
 }
 
 /** No batch ends before the fourth input has got its own batch. So a batch that waits for another misses any deadline. */
-const slowBatches = (send: string): string => `
+const slowBatches = (send: string, before: string = ''): string => `
   let onBatch, release
   const released = new Promise(resolve => (release = resolve))
-  await queue.work({ save: conclave.batched(() => (onBatch(), released)) })
+  await queue.work({ save: conclave.batched(([input]) => (input === 'fast' ? undefined : (onBatch(), released))) })
+  ${before}
   const ends = []
   for (const input of [1, 2, 3, 4])
     await new Promise(resolve => {
@@ -37,6 +38,16 @@ program('starts a batch beside another before its tasks expire', SUCCEEDED, stag
 
 program('starts a batch beside another before its calls time out', SUCCEEDED, stage =>
   resultOf(stage, slowBatches("cluster.call('q#save', input, { timeoutMs: 15_000 })")),
+)
+
+program('starts a batch beside another for its calls, even after a fast batch', SUCCEEDED, stage =>
+  resultOf(
+    stage,
+    slowBatches(
+      "cluster.call('q#save', input, { timeoutMs: 15_000 })",
+      "await cluster.call('q#save', 'fast')",
+    ),
+  ),
 )
 
 program("calls its own process's service from a task during close", { both: ['hello', 'hello'] }, stage =>

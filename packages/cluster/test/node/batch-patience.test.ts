@@ -5,14 +5,6 @@ test('batch patience - a task waits until shortly before it expires', () => {
   expect([0, 1_000, 60_000, Infinity].map(taskPatienceMs)).toEqual([0, 500, 59_000, Infinity])
 })
 
-test.for([
-  [4_000, undefined, 400],
-  [4_000, 3_000, 400],
-  [30_000, 3_000, 24_000],
-  [undefined, undefined, 300],
-])(
-  'batch patience - a call with %s ms left, after a batch of %s ms, waits %i ms',
-  ([timeoutMs, batchMs, waitMs]) => {
-    expect(callPatienceMs(timeoutMs, batchMs)).toBe(waitMs)
-  },
-)
+test('batch patience - a call waits for a tenth of its timeout', () => {
+  expect([4_500, 30_000, undefined].map(callPatienceMs)).toEqual([450, 3_000, 300])
+})

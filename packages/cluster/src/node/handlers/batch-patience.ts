@@ -11,10 +11,9 @@ export function taskPatienceMs(expiresInMs: number): number {
 }
 
 /**
- * Returns how long a call can wait for a turn. It must finish before its timeout, so it keeps twice the time of the longest
- * batch in reserve. Until a batch has finished, it keeps nine tenths of its timeout.
+ * Returns how long a call can wait for a turn. It keeps nine tenths of its timeout, because it must also finish in time, and
+ * earlier batches do not predict how long its own will take.
  */
-export function callPatienceMs(timeoutMs: number | undefined, longestBatchMs: number | undefined): number {
-  const leftMs = timeoutMs ?? ASSUMED_CALL_TIMEOUT_MS
-  return Math.max(leftMs / 10, leftMs - 2 * (longestBatchMs ?? Infinity))
+export function callPatienceMs(timeoutMs: number | undefined): number {
+  return (timeoutMs ?? ASSUMED_CALL_TIMEOUT_MS) / 10
 }

@@ -60,7 +60,6 @@ export class Batcher {
   #clock: Clock
   #concurrency = Infinity
   #isStrict = true
-  #longestBatchMs: number | undefined
   #waiting = 0
   #refilledAtMs = -Infinity
   #timer: Timer | undefined
@@ -125,9 +124,7 @@ export class Batcher {
   #limitPatience(waiter: Waiter, leftMs: number): void {
     const { group, attempt } = waiter
     const patienceMs =
-      group.key === CALLS
-        ? callPatienceMs(attempt?.spec.callTimeoutMs, this.#longestBatchMs)
-        : taskPatienceMs(leftMs)
+      group.key === CALLS ? callPatienceMs(attempt?.spec.callTimeoutMs) : taskPatienceMs(leftMs)
     if (patienceMs >= MAX_TIMER_MS) return
     waiter.patience = this.#clock.setTimer(patienceMs, () => {
       group.urgent.add(waiter)
@@ -197,11 +194,7 @@ export class Batcher {
     // The rest of the group goes behind the other groups.
     if (this.#groups.delete(group.key)) this.#groups.set(group.key, group)
     this.#turnsOf(group).add(members)
-    const startMs = this.#clock.nowMs()
-    runBatch(this.#terms.run, members, () => {
-      this.#longestBatchMs = Math.max(this.#longestBatchMs ?? 0, this.#clock.nowMs() - startMs)
-      this.#endTurn(members)
-    })
+    runBatch(this.#terms.run, members, () => this.#endTurn(members))
   }
 
   #hasTurn(group: Group): boolean {
