@@ -46,3 +46,14 @@ export class NotLeaderError extends ConclaveError {
     return new Response(this.message, { status: this.statusCode, headers: this.headers })
   }
 }
+
+/** Returns a copy of the same class, because other calls may share the error. */
+export function amended(
+  error: ConclaveError,
+  changes: { readonly message?: string; readonly outcome?: Outcome },
+): ConclaveError {
+  const copy = Object.setPrototypeOf(new Error(), Object.getPrototypeOf(error) as object) as ConclaveError
+  Object.defineProperties(copy, Object.getOwnPropertyDescriptors(error))
+  const stack = error.stack?.replace(error.message, () => changes.message ?? error.message)
+  return Object.defineProperty(Object.assign(copy, changes), 'stack', { value: stack, writable: true })
+}

@@ -57,6 +57,25 @@ program('leaves the registry while a task still runs', { both: 'no instance of w
   return message
 })
 
+program('finds no leader in its own closing process', { both: 'TIMEOUT' }, async stage => {
+  await stage.server()
+  const cluster = await stage.connect()
+  const [web, server] = [cluster.service('web'), createServer((_, response) => response.end())]
+  await web.register(server.listen(0, '127.0.0.1'))
+  const [started, gate] = [deferred(), deferred()]
+  const ended = await new Promise(resolve => void web.lead(({ signal }) => resolve([once(signal, 'abort')])))
+  await cluster.queue('q').work(() => (started.resolve(), gate.promise))
+  await cluster.queue('q').add('hold')
+  await started.promise
+  const closing = cluster.close({ timeoutMs: 300_000 })
+  await Promise.all(ended)
+  await eventually(async () => (await cluster.election('web').current()) === null)
+  const code = await web.fetchLeader('/', { timeoutMs: 500 }).catch(error => error.code)
+  gate.resolve()
+  await closing
+  return code
+})
+
 program(
   'awaits a result in an open request, and its leader reads events until the handover',
   { both: ['4', 'added, started, succeeded, aborted'] },

@@ -315,6 +315,31 @@ test('close - a running task reaches the only replica, although its port is clos
   expect(answers).toEqual(['only', 'only'])
 })
 
+test("close - a running task's fetchLeader says why the only replica does not answer, and reaches a successor", async () => {
+  const scene = await serviceScene()
+  const { cluster, shop, http, untilLeading } = await scene.instance('only')
+  await untilLeading()
+  const [started, gate] = [deferred(), deferred()]
+  await cluster.queue('q').work(() => (started.resolve(), gate.promise))
+  await cluster.queue('q').add('hold')
+  await started.promise
+  const closing = cluster.close()
+  await once(http, 'close')
+  await expect(shop.fetchLeader('/', { ...POST, timeoutMs: 50 })).rejects.toMatchObject({
+    code: 'TIMEOUT',
+    outcome: 'not-applied',
+    message: expect.stringMatching(/; this process no longer campaigns during its shutdown/),
+  })
+  const waiting = shop.fetchLeader('/', POST)
+  const successor = await scene.instance('next')
+  await successor.untilLeading()
+  expect(await textOf(waiting)).toBe('next')
+  await successor.cluster.close()
+  const cut = expect(shop.fetchLeader('/', POST)).rejects.toThrow(/closed; this process no longer campaigns/)
+  gate.resolve()
+  await Promise.all([closing, cut])
+})
+
 test.for(['service', 'election'])('close - ends each event loop of a leader: %s', async kind => {
   const scene = await serviceScene()
   const { cluster, shop } = await scene.instance('only')

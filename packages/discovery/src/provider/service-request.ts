@@ -9,6 +9,7 @@ import {
   type Endpoint,
   type Timer,
 } from '@conclave/core'
+import { amended } from '../errors.ts'
 import { causeOf, reasonOf } from '../fetch-failure.ts'
 import type { ServiceInstance } from '../service-instance.ts'
 import { deliveryOf, faultOf, isRefusedOptions, type FailedFetch, type Fault } from './failure-rules.ts'
@@ -148,11 +149,11 @@ export class ServiceRequest {
   /** Corrects the `outcome` of an error that knows nothing of earlier attempts. The caller's abort reason stays as it is. */
   withOutcome(error: unknown): unknown {
     const isWrong = error instanceof ConclaveError && error.outcome === 'not-applied' && this.deliveries > 0
-    if (!isWrong || error === this.#caller?.signal.reason) return error
-    // Other calls may share the error.
-    const copy = Object.setPrototypeOf(new Error(), Object.getPrototypeOf(error) as object) as Error
-    Object.defineProperties(copy, Object.getOwnPropertyDescriptors(error))
-    return Object.defineProperty(Object.assign(copy, { outcome: 'unknown' }), 'stack', { value: error.stack })
+    return isWrong && !this.isAbortReason(error) ? amended(error, { outcome: 'unknown' }) : error
+  }
+
+  isAbortReason(error: unknown): boolean {
+    return this.#caller?.signal.aborted === true && error === this.#caller.signal.reason
   }
 
   /**

@@ -26,6 +26,7 @@ import { ServiceRequest } from '../provider/service-request.ts'
 import type { Registration } from '../registration.ts'
 import { PROVIDER_OPTIONS, ServiceRegistry } from '../service-registry.ts'
 import { DrainingServer } from './draining-server.ts'
+import { explainShutdown } from './explain-shutdown.ts'
 import { LeaderRoute } from './leader-route.ts'
 import { OwnReadiness } from './own-readiness.ts'
 import { addressOfServer } from './server-address.ts'
@@ -121,7 +122,9 @@ export class ConnectedService implements Service {
   fetchLeader(path: string, init?: ServiceFetchInit): Promise<Response> {
     return this.#send(path, init, request => {
       refuseStream('fetchLeader', request)
-      return this.#route.fetch(request)
+      return this.#route.fetch(request).catch((error: unknown) => {
+        throw this.#leader.candidacy === undefined ? error : explainShutdown(this.#zk, request, error)
+      })
     })
   }
 
