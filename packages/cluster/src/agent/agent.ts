@@ -3,6 +3,7 @@
 
 import { setMaxListeners } from 'node:events'
 import { availableParallelism, hostname } from 'node:os'
+import { inspect } from 'node:util'
 import { checkedTarget, hubOf, ZooKeeper } from '@conclave/client'
 import {
   adaptLogger,
@@ -136,6 +137,10 @@ export class Agent {
   /** Starts the replicas, and resolves when the agent is registered. */
   async start(signal?: AbortSignal): Promise<void> {
     this.#lifecycle.start()
+    if (this.#options.nodes === undefined)
+      throw new UsageError(
+        'an agent needs the option `nodes`: how many replicas it keeps alive, such as nodes: 1',
+      )
     const { listen, name } = this.#options
     const openStablePort = stablePortOpenerOf(this.#options)
     if (listen !== undefined)
@@ -320,7 +325,10 @@ export class Agent {
    * (`Cluster.scale`), `size` applies only after the target is removed. An unnamed service under a range is exempt.
    */
   scale(size: number): void {
-    if (!Number.isSafeInteger(size) || size < 0) throw new UsageError(`an agent cannot run ${size} nodes`)
+    if (!Number.isSafeInteger(size) || size < 0)
+      throw new UsageError(
+        `an agent's number of \`nodes\` must be a whole number from 0, it is ${inspect(size)}`,
+      )
     this.#ownSize = size
     if (this.#spared !== undefined) this.#plannedSize = shareOf(this.#spared.self, size, this.#spared.state)
     this.#desire()
