@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { z } from 'zod'
-import { describeIssue } from '../src/http/describe-issue.ts'
+import { describeIssue, withoutImpliedBounds } from '../src/http/describe-issue.ts'
 
 test.for([
   [z.int().min(1), 0, 'must be at least 1'],
@@ -15,4 +15,14 @@ test.for([
   [z.int().min(1, 'its own message'), 0, 'its own message'],
 ] as const)('invalid requests - say $2', ([schema, input, message]) => {
   expect(schema.safeParse(input, { error: describeIssue }).error!.issues[0]!.message).toBe(message)
+})
+
+test.for([
+  [{ max: 1e30 }, ['must be at most 10']],
+  [{ max: -1e30 }, ['must be at least 1']],
+  [{ max: 11, free: 1e30 }, ['must be at most 10', `must be at most ${Number.MAX_SAFE_INTEGER}`]],
+] as const)('invalid requests - name one limit for each field of %j', ([input, messages]) => {
+  const schema = z.object({ max: z.int().min(1).max(10), free: z.int().optional() })
+  const { issues } = schema.safeParse(input, { error: describeIssue }).error!
+  expect(withoutImpliedBounds(issues).map(({ message }) => message)).toEqual(messages)
 })

@@ -27,6 +27,16 @@ export function describeIssue(issue: z.core.$ZodRawIssue): string | undefined {
   }
 }
 
+/** Zod limits each whole number to the safe range. A field's own bound says more, so the wider bound is left out. */
+export function withoutImpliedBounds(issues: readonly z.core.$ZodIssue[]): z.core.$ZodIssue[] {
+  const isImplied = (issue: z.core.$ZodIssue): boolean =>
+    (issue.code === 'too_big' && issue.maximum === Number.MAX_SAFE_INTEGER) ||
+    (issue.code === 'too_small' && issue.minimum === Number.MIN_SAFE_INTEGER)
+  const hasOwnBound = ({ code, path }: z.core.$ZodIssue): boolean =>
+    issues.some(other => !isImplied(other) && other.code === code && other.path.join() === path.join())
+  return issues.filter(issue => !isImplied(issue) || !hasOwnBound(issue))
+}
+
 function describeBound(relation: string, bound: number | bigint, origin: string): string {
   const unit = UNITS[origin]
   if (unit === undefined) return `must be ${relation} ${bound}`

@@ -1,6 +1,6 @@
 import { isRecord, parseJsonText, readText, unknownOptionError } from '@conclave/core'
 import { z } from 'zod'
-import { describeIssue } from './describe-issue.ts'
+import { describeIssue, withoutImpliedBounds } from './describe-issue.ts'
 import { HttpError } from './problem.ts'
 import type { RequestSchemas, Route, ValidRequest } from './route.ts'
 
@@ -89,6 +89,8 @@ function refuseUnknown(place: string, given: object, schema: z.ZodObject | undef
 function parse(schema: z.ZodType | undefined, given: unknown): unknown {
   const parsed = schema?.safeParse(given, { error: describeIssue })
   if (parsed?.success !== false) return parsed?.data
-  const issues = parsed.error.issues.map(({ path, message }) => `${path.join('.') || 'body'}: ${message}`)
+  const issues = withoutImpliedBounds(parsed.error.issues).map(
+    ({ path, message }) => `${path.join('.') || 'body'}: ${message}`,
+  )
   throw new HttpError(400, issues.slice(0, MAX_ISSUES).join('; '))
 }
