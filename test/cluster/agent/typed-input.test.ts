@@ -26,6 +26,21 @@ test('scale - a sign changes the present number, or both ends of a range', async
   expect(await run(stage, 'scale --name web -1')).toContain('from 1 to 0; it must be from 1')
   await cluster.scale({ min: 2, max: 8 }, { name: 'web' })
   expect(await run(stage, 'scale --name web -3')).toContain('keeps 1 to 5 copies')
+  expect(await run(stage, 'scale --name web --min +1 --max +2')).toContain('keeps 2 to 7 copies')
+  expect(await run(stage, 'scale --name web --max -1')).toContain('keeps 2 to 6 copies')
+  expect(await run(stage, 'scale --name web --min +5')).toContain(
+    'from 2 to 7; it must be from 0 to the maximum',
+  )
+  expect(await run(stage, 'scale --name web max')).toContain(`keeps ${availableParallelism()} cop`)
+  expect(await run(stage, 'scale --name api max')).toContain('hosts that run api, and there are none')
+})
+
+test('agent - names the option for its number of replicas', async () => {
+  const options = { connect: `127.0.0.1:${await freePort()}`, command: ['sleep', '600'] }
+  await using misnamed = new Agent({ ...options, size: 1 })
+  await expect(misnamed.start()).rejects.toThrow('an agent needs the option `nodes`')
+  await using text = new Agent({ ...options, nodes: '2' })
+  await expect(text.start()).rejects.toThrow("must be a whole number from 0, it is '2'")
 })
 
 test('up - takes -n max and --listen :PORT, and warns of a memory limit in bytes', async () => {

@@ -5,13 +5,12 @@ import { addConnectionOptions } from '../../input/connection-options.ts'
 import { clusterOption } from '../../input/options.ts'
 import { count, describeTarget, say, warn } from '../../terminal/output.ts'
 import { withCluster, type ClusterValues } from '../../connecting/with-cluster.ts'
-import { wholeNumber } from '../../input/quantities.ts'
-import { changedTarget, MAX_NODES, parseCount, type Count } from './relative-count.ts'
+import { changedTarget, countFrom, UNCHANGED, type Count, type TargetChange } from './relative-count.ts'
 
 interface ScaleOptions extends ClusterValues {
   readonly name?: string
-  readonly min?: number
-  readonly max?: number
+  readonly min?: Count
+  readonly max?: Count
   readonly reset?: true
 }
 
@@ -19,16 +18,21 @@ interface ScaleOptions extends ClusterValues {
 export function scaleCommand(): Command {
   return addConnectionOptions(new Command('scale'))
     .description("set or autoscale the total number of nodes, or of a program's replicas (copies)")
-    .argument('[nodes]', 'the total number of nodes or replicas, or a change such as +2 or -1', parseCount)
+    .argument(
+      '[nodes]',
+      "the total number of nodes or replicas, a change such as +2 or -1, or 'max' for one per CPU core of their hosts",
+      countFrom(1),
+    )
     .option('--name <program>', 'the program to scale (default: unnamed agents)')
     .addOption(clusterOption())
     .addOption(
-      new Option('--min <nodes>', 'the minimum for autoscaling; 0 requires a hub').argParser(
-        wholeNumber(0, MAX_NODES),
-      ),
+      new Option(
+        '--min <nodes>',
+        'the minimum for autoscaling, or a change of it; 0 requires a hub',
+      ).argParser(countFrom(0)),
     )
     .addOption(
-      new Option('--max <nodes>', 'the maximum for autoscaling').argParser(wholeNumber(1, MAX_NODES)),
+      new Option('--max <nodes>', 'the maximum for autoscaling, or a change of it').argParser(countFrom(1)),
     )
     .option('--reset', 'remove the target, so that each agent uses its own count again')
     .addHelpText(
@@ -39,13 +43,12 @@ export function scaleCommand(): Command {
 }
 
 async function scale(nodes: Count | undefined, options: ScaleOptions, command: Command): Promise<void> {
-  const given = targetOf(nodes?.value, options)
+  const change = changeOf(nodes, options)
   const { checkProgramName } = await import('@conclave/cluster')
   checkProgramName(options.name)
   await withCluster(options, command, async cluster => {
     const { name } = options
-    const target =
-      nodes?.isRelative === true ? changedTarget(await cluster.status(), name, nodes.value) : given
+    const target = change && (await changedTarget(() => cluster.status(), name, change))
     await cluster.scale(target, { name })
     const status = await cluster.status()
     const agents = status.agents.filter(({ program }) => program === name)
@@ -100,15 +103,14 @@ function hasSeveralPrograms({ agents, workers }: ClusterStatus): boolean {
   return new Set(programs).size > 1
 }
 
-function targetOf(
-  nodes: number | undefined,
-  { min, max, reset }: ScaleOptions,
-): { readonly min: number; readonly max: number } | null {
+/** `null` removes the target. */
+function changeOf(nodes: Count | undefined, { min, max, reset }: ScaleOptions): TargetChange | null {
   const forms = [nodes !== undefined, min !== undefined || max !== undefined, reset === true]
   if (forms.filter(Boolean).length !== 1)
     throw new UsageError('give the number of nodes, or --min and --max, or --reset')
   if (reset) return null
-  if (nodes !== undefined) return { min: nodes, max: nodes }
-  if (min === undefined || max === undefined) throw new UsageError('--min and --max need each other')
-  return { min, max }
+  if (nodes !== undefined) return { nodes }
+  if ((min === undefined || max === undefined) && (min ?? max)?.kind !== 'change')
+    throw new UsageError('--min and --max need each other')
+  return { min: min ?? UNCHANGED, max: max ?? UNCHANGED }
 }
