@@ -15,13 +15,21 @@ const isLinuxCi = process.platform === 'linux' && !['', 'false', undefined].incl
 export function runVitest(args, { tier, shard, env, folder = root, expected = [] } = {}) {
   const report = join(root, '.cache', `test-report-${tier ?? process.pid}.json`)
   const flags = ['--allowOnly=false', '--reporter=default', '--reporter=json', `--outputFile.json=${report}`]
-  rmSync(report, { force: true })
+  const unhandledReport = join(root, '.cache', `unhandled-errors-${process.pid}.json`)
+  flags.push(`--reporter=${join(root, 'scripts/test/unhandled-reporter.mjs')}`)
+  for (const path of [report, unhandledReport]) rmSync(path, { force: true })
   const { status } = spawnSync(
     process.execPath,
     ['node_modules/vitest/vitest.mjs', 'run', ...flags, ...args],
     {
       cwd: root,
-      env: { ...process.env, ...env, CONCLAVE_TEST_TIER: tier, CONCLAVE_TEST_SHARD: shard },
+      env: {
+        ...process.env,
+        ...env,
+        CONCLAVE_TEST_TIER: tier,
+        CONCLAVE_TEST_SHARD: shard,
+        CONCLAVE_UNHANDLED_REPORT: unhandledReport,
+      },
       stdio: 'inherit',
     },
   )
@@ -31,6 +39,7 @@ export function runVitest(args, { tier, shard, env, folder = root, expected = []
   printLeftOut(files)
   const isFiltered = args.some(word => /^(-t|--test-?name|--tags-?filter|--bail)|:\d+$/i.test(word))
   const failures = files.flatMap(file => failuresOf(file, isFiltered, expected))
+  failures.push(...takeUnhandledErrors(unhandledReport))
   const hasFailedFile = files.some(file => file.status === 'failed')
   if (status !== 0 && failures.length === 0 && !hasFailedFile)
     failures.push(`vitest: exit code ${status}, see above`)
@@ -38,6 +47,13 @@ export function runVitest(args, { tier, shard, env, folder = root, expected = []
     passed: files.flatMap(file => file.tests).filter(test => test.status === 'passed').length,
     failures,
   }
+}
+
+function takeUnhandledErrors(report) {
+  if (!existsSync(report)) return []
+  const messages = JSON.parse(readFileSync(report, 'utf8'))
+  rmSync(report)
+  return messages.map(message => `vitest: unhandled error: ${oneLine(message)}`)
 }
 
 function readReport(report, tier, folder) {

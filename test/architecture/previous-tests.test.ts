@@ -1,8 +1,13 @@
 // @module-tag quick
 
-import { expect, test } from 'vitest'
+import { execFileSync } from 'node:child_process'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
 import { publicTests } from '../../scripts/test/public-tests.mjs'
 import { failuresOf } from '../../scripts/test/run-vitest.mjs'
+import { root } from './repository.ts'
 
 const RECORD = '/** client.ZooKeeper conclave.ZooKeeper out */ interface ZooKeeper {}'
 
@@ -29,3 +34,24 @@ test('previous tests - only a listed test may fail, and it must fail', () => {
     'a: "unlisted": no',
   ])
 })
+
+test(
+  'previous tests - an unhandled error fails the stage beside an expected failure',
+  { tags: ['ci'] },
+  () => {
+    const folder = mkdtempSync(join(tmpdir(), 'conclave-unhandled-'))
+    onTestFinished(() => rmSync(folder, { recursive: true }))
+    const body =
+      "void Promise.reject(new Error('stray')); await new Promise(setImmediate); throw new Error('known')"
+    writeFileSync(join(folder, 'a.test.js'), `test('listed', async () => { ${body} })`)
+    const settings = { folder, expected: [{ file: 'a.test.js', test: 'listed' }] }
+    const script = `import { runVitest } from './scripts/test/run-vitest.mjs'
+    const { failures } = runVitest(${JSON.stringify(['--root', folder, '--globals'])}, ${JSON.stringify(settings)})
+    console.log(JSON.stringify(failures))`
+    const output = execFileSync(process.execPath, ['--input-type=module', '-e', script], {
+      cwd: root,
+      stdio: 'pipe',
+    })
+    expect(String(output).trim().split('\n').at(-1)).toBe('["vitest: unhandled error: stray"]')
+  },
+)
