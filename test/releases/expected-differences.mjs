@@ -24,6 +24,12 @@ export const EXPECTED_DIFFERENCES = [
     reason: "The detail has plain words instead of Zod's message. It still starts with the parameter's name.",
   },
   {
+    file: 'test/gateway/programs.test.ts',
+    test: 'programs - the overview shows, scales and restarts a service without a queue',
+    reason:
+      "The dashboard asks for a confirmation before a restart, and the leader's replacement leads after it.",
+  },
+  {
     file: 'test/hub/async-context.test.ts',
     test: 'async context - leaks from no handler, batch, step or listener',
     reason: "A task's handler sees what its own `started` listener has entered, as 0.6.0 programs expect.",
