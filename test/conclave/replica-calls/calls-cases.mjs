@@ -29,13 +29,14 @@ async function scene(context, instances, options) {
   const [seen, servers] = [[], []]
   for (const [index, instance] of instances.entries()) {
     const id = 'abcd'[index]
-    const listing = { address: '127.0.0.1', port: null, sslPort: null, ...instance }
+    const listing = Object.assign({ address: '127.0.0.1', port: null, sslPort: null }, instance)
     if (typeof instance === 'function') {
-      const server = createServer(async (request, response) => {
+      const handle = async (request, response) => {
         const body = await text(request).catch(() => 'broken')
         seen.push({ id, method: request.method, url: request.url, headers: request.headers, body })
         instance(request, response, server)
-      })
+      }
+      const server = createServer((request, response) => void handle(request, response))
       listing.port = await listen(context, server)
       servers.push(server)
     }
@@ -81,7 +82,7 @@ function useGlobalDispatcher(context, dispatcher) {
   context.after(() => void (globalThis[globalKey] = usual))
 }
 
-test('a long timeout outlasts the limits of undici, and a short one leaves them in force', async context => {
+void test('a long timeout outlasts the limits of undici, and a short one leaves them in force', async context => {
   // These limits stand in for the default of 300 s.
   const dispatcher = new Agent({ headersTimeout: 1, bodyTimeout: 1 })
   useGlobalDispatcher(context, dispatcher)
@@ -113,7 +114,7 @@ test('a long timeout outlasts the limits of undici, and a short one leaves them 
   assert.equal(seen.length, 8)
 })
 
-test("a custom fetch keeps its own dispatcher, and the caller's dispatcher is used", async context => {
+void test("a custom fetch keeps its own dispatcher, and the caller's dispatcher is used", async context => {
   let uses = 0
   const agent = new Agent()
   const dispatcher = { dispatch: (options, handler) => (uses++, agent.dispatch(options, handler)) }
@@ -129,7 +130,7 @@ test("a custom fetch keeps its own dispatcher, and the caller's dispatcher is us
 })
 
 for (const call of [...CALLS, 'fetchAll']) {
-  test(`${call} reads its options at the call, as fetch does`, async context => {
+  void test(`${call} reads its options at the call, as fetch does`, async context => {
     const { shop, seen } = await scene(context, [answer(200)])
     const [bytes, query, form] = [Buffer.from('old'), new URLSearchParams('a=old'), new FormData()]
     form.set('a', 'old')
@@ -151,18 +152,18 @@ for (const call of [...CALLS, 'fetchAll']) {
     )
   })
 
-  test(`${call} takes null, inherited options and a Request`, async context => {
+  void test(`${call} takes null, inherited options and a Request`, async context => {
     const { shop, seen } = await scene(context, [answer(200)])
     await shop[call]('/', null)
     await shop[call]('/', Object.create(POST))
     await shop[call]('/', new Request('http://127.0.0.1', { method: 'DELETE', headers: { 'x-a': '1' } }))
     assert.deepEqual(
-      seen.map(({ method, body, headers }) => `${method} ${body}${headers['x-a'] ?? ''}`),
+      seen.map(({ method, body, headers }) => [method, headers['x-a'] ?? body].join(' ')),
       ['GET ', 'POST order', 'DELETE 1'],
     )
   })
 
-  test(`${call} blames no instance for a request that it cannot send`, async context => {
+  void test(`${call} blames no instance for a request that it cannot send`, async context => {
     const { shop, ids } = await scene(context, [answer(200), answer(200)])
     for (const headers of [
       { 'transfer-encoding': 'chunked' },
@@ -182,7 +183,7 @@ for (const call of [...CALLS, 'fetchAll']) {
   })
 }
 
-test('a body that fails or is too short is no fault of the instance', async context => {
+void test('a body that fails or is too short is no fault of the instance', async context => {
   const { shop, seen } = await scene(context, [answer(200), answer(200)])
   const failing = error =>
     Readable.from(
@@ -202,17 +203,20 @@ test('a body that fails or is too short is no fault of the instance', async cont
 })
 
 const REJECTED_RESPONSES = {
-  'a forbidden redirect': [answer(302, { location: '/next' }), { redirect: 'error' }, 1],
-  'a redirect loop': [answer(307, { location: '/' }), {}, 21],
-  'a redirect to a blocked port': [answer(307, { location: `http://127.0.0.1:${BLOCKED_PORT}/` }), {}, 1],
-  'an integrity mismatch': [(_, response) => response.end('a'), { integrity: 'sha256-AAAA' }, 1],
-  'status 407': [answer(407), {}, 1],
-  'oversized headers': [answer(200, { 'x-a': 'a'.repeat(100_000) }), {}, 1],
+  'a forbidden redirect': { handler: answer(302, { location: '/next' }), init: { redirect: 'error' } },
+  'a redirect loop': { handler: answer(307, { location: '/' }), requests: 21 },
+  'a redirect to a blocked port': { handler: answer(307, { location: `http://127.0.0.1:${BLOCKED_PORT}/` }) },
+  'an integrity mismatch': {
+    handler: (_, response) => response.end('a'),
+    init: { integrity: 'sha256-AAAA' },
+  },
+  'status 407': { handler: answer(407) },
+  'oversized headers': { handler: answer(200, { 'x-a': 'a'.repeat(100_000) }) },
 }
 
 for (const call of CALLS) {
-  for (const [title, [handler, init, requests]] of Object.entries(REJECTED_RESPONSES)) {
-    test(`${call} does not retry after ${title}`, async context => {
+  for (const [title, { handler, init, requests = 1 }] of Object.entries(REJECTED_RESPONSES)) {
+    void test(`${call} does not retry after ${title}`, async context => {
       const { shop, ids } = await scene(context, [handler, handler])
       const expected = { message: /has answered, but fetch rejects the response: \w/, outcome: 'unknown' }
       await assert.rejects(shop[call]('/', { ...PUT, ...init }), expected)
@@ -222,7 +226,7 @@ for (const call of CALLS) {
   }
 
   for (const options of [{}, { fetch: copyingFetch }]) {
-    test(`${call} counts a redirect to a closed port, with ${options.fetch ? 'a custom' : 'the usual'} fetch`, async context => {
+    void test(`${call} counts a redirect to a closed port, with ${options.fetch ? 'a custom' : 'the usual'} fetch`, async context => {
       const headers = {}
       const { shop, seen } = await scene(context, Array(4).fill(answer(303, headers)), options)
       headers.location = `http://127.0.0.1:${await closedPort(context)}/`
@@ -231,7 +235,7 @@ for (const call of CALLS) {
     })
   }
 
-  test(`${call} says why it does not use a blocked port`, async context => {
+  void test(`${call} says why it does not use a blocked port`, async context => {
     const { shop } = await scene(context, [{ port: BLOCKED_PORT }])
     for (const init of [PUT, POST])
       await assert.rejects(shop[call]('/', init), {
@@ -240,7 +244,7 @@ for (const call of CALLS) {
       })
   })
 
-  test(`${call} leaves the repeat after status 421 to fetch`, async context => {
+  void test(`${call} leaves the repeat after status 421 to fetch`, async context => {
     const { shop, ids } = await scene(context, [answer(421), answer(200)])
     assert.equal((await shop[call]('/', POST)).status, 421)
     assert.equal(ids(), 'aa')
@@ -248,7 +252,7 @@ for (const call of CALLS) {
 }
 
 for (const options of [{}, { fetch: copyingFetch }]) {
-  test('a redirect to the same instance, which then closes, is not "not-applied"', async context => {
+  void test('a redirect to the same instance, which then closes, is not "not-applied"', async context => {
     const leave = (request, response, server) => {
       server.close()
       answer(303, { location: '/result', connection: 'close' })(request, response)
@@ -258,7 +262,7 @@ for (const options of [{}, { fetch: copyingFetch }]) {
   })
 }
 
-test('a POST moves on from every instance that it was not sent to', async context => {
+void test('a POST moves on from every instance that it was not sent to', async context => {
   const sslPort = await listen(context, createTlsServer(JSON.parse(process.env.CERTIFICATE)))
   for (const first of [{ port: await closedPort(context) }, { port: BLOCKED_PORT }, { sslPort }]) {
     const { shop, ids } = await scene(context, [first, answer(200)])
@@ -275,7 +279,7 @@ test('a POST moves on from every instance that it was not sent to', async contex
   })
 })
 
-test('a timeout says whether the request was sent', async context => {
+void test('a timeout says whether the request was sent', async context => {
   const sockets = []
   context.after(() => sockets.forEach(socket => socket.destroy()))
   const sslPort = await listen(
@@ -291,7 +295,7 @@ test('a timeout says whether the request was sent', async context => {
   assert.ok(error.outcome === 'unknown' || seen.length === 0)
 })
 
-test('fetchLeader repeats a POST after a refusal only if no redirect says that it was processed', async context => {
+void test('fetchLeader repeats a POST after a refusal only if no redirect says that it was processed', async context => {
   for (const [status, expected] of [
     [303, ['POST /', 'GET /next']],
     [307, ['POST /', 'POST /next', 'POST /']],
@@ -300,13 +304,13 @@ test('fetchLeader repeats a POST after a refusal only if no redirect says that i
     const { shop, seen } = await scene(context, [(...given) => (replies.shift() ?? answer(200))(...given)])
     await shop.fetchLeader('/', { ...POST, redirect: 'follow' })
     assert.deepEqual(
-      seen.map(({ method, url }) => `${method} ${url}`),
+      seen.map(({ method, url }) => [method, url].join(' ')),
       expected,
     )
   }
 })
 
-test('a close between two attempts reports the first attempt, and only to that call', async context => {
+void test('a close between two attempts reports the first attempt, and only to that call', async context => {
   const { shop, cluster } = await scene(context, [
     async (request, _response, server) => {
       server.close()
@@ -318,7 +322,7 @@ test('a close between two attempts reports the first attempt, and only to that c
   await assert.rejects(shop.fetchLeader('/', PUT), { code: /CLOSED/, outcome: 'unknown', message: /closed/ })
 })
 
-test('a 503 whose body breaks is retried', async context => {
+void test('a 503 whose body breaks is retried', async context => {
   const broken = (request, response) => response.writeHead(503).write('part', () => hangUp(request))
   const slowFetch = async (url, init) => {
     const response = await fetch(url, init)

@@ -53,7 +53,7 @@ async function openRequest(session) {
 
 for (const [way, register] of Object.entries(WAYS)) {
   for (const kind of Object.keys(KINDS)) {
-    test(`${way} with ${kind}: idle sessions end, and an open stream finishes`, async () => {
+    void test(`${way} with ${kind}: idle sessions end, and an open stream finishes`, async () => {
       const cluster = await connectCluster({ drainTimeoutMs: 600_000 })
       const { server, dial } = await start(kind)
       const early = await dial()
@@ -68,7 +68,7 @@ for (const [way, register] of Object.entries(WAYS)) {
     })
   }
 
-  test(`${way}: an endless stream is cut after drainTimeoutMs`, async () => {
+  void test(`${way}: an endless stream is cut after drainTimeoutMs`, async () => {
     const cluster = await connectCluster({ drainTimeoutMs: 10 })
     const { server, dial } = await start('a stream listener')
     await register(cluster, server)
