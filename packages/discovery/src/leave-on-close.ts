@@ -99,7 +99,7 @@ async function finishRequests(zk: ZooKeeper, server: ClosableServer, hasTaskPort
   let timer: Timer | undefined
   const sweep = (): void => {
     server.closeIdleConnections?.()
-    sessionsOf(server).close()
+    sessionsOf(server).close(zk.platform.clock.nowMs())
     timer = zk.platform.clock.setTimer(SWEEP_MS, sweep)
   }
   sweep()

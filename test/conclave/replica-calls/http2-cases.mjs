@@ -3,8 +3,10 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { connect, createSecureServer, createServer } from 'node:http2'
+import { connect as connectTcp } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { test } from 'node:test'
+import { connect as connectTls } from 'node:tls'
 import { connectCluster } from 'conclave'
 import { ServiceRegistry } from 'conclave/discovery'
 
@@ -16,6 +18,9 @@ const KINDS = {
       answer(request.stream, response),
     ),
 }
+
+/** It ends with an empty SETTINGS frame. */
+const PREFACE = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0'
 
 const WAYS = {
   service: (cluster, server) => cluster.service('h2').register(server, { noticeMs: 0 }),
@@ -65,6 +70,24 @@ for (const [way, register] of Object.entries(WAYS)) {
       await Promise.all([once(early, 'close'), once(unused, 'close')])
       assert.equal(await text(request.end()), 'whole')
       await closing
+    })
+  }
+
+  for (const kind of ['a request listener', 'TLS']) {
+    void test(`${way} with ${kind}: an idle session ends although its client never hangs up`, async () => {
+      const cluster = await connectCluster({ drainTimeoutMs: 600_000 })
+      const { server } = await start(kind)
+      await register(cluster, server)
+      const target = { host: '127.0.0.1', port: server.address().port, allowHalfOpen: true }
+      const socket =
+        kind === 'TLS'
+          ? connectTls({ ...target, ALPNProtocols: ['h2'], rejectUnauthorized: false })
+          : connectTcp(target)
+      socket.on('error', () => {}).write(PREFACE)
+      const [session] = await once(server, 'session')
+      await once(session, 'remoteSettings')
+      await cluster.close()
+      socket.destroy()
     })
   }
 
