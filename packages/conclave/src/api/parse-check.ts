@@ -35,10 +35,10 @@ async function parseShellCheck(text: string, preamble = ''): Promise<HealthCheck
 
 /** `text` is an HTTP URL, an address such as `tcp://127.0.0.1:80`, or a shell command. */
 export async function parseCheck(text: string): Promise<HealthCheck> {
-  const { httpCheck, tcpCheck } = await import('@conclave/discovery')
+  const { directHttpCheck, tcpCheck } = await import('@conclave/discovery')
   if (/^https?:\/\//.test(text)) {
     if (!URL.canParse(text)) throw new UsageError(`the check '${text}' is no valid URL`)
-    return httpCheck(text)
+    return directHttpCheck(text)
   }
   if (!text.startsWith('tcp://')) return parseShellCheck(text)
   const [, host = '', port] = /^tcp:\/\/\[?(.+?)\]?:(\d+)$/.exec(text) ?? []

@@ -1,15 +1,34 @@
 import { deferred, orAborted, processGroups, sleep } from '@conclave/core'
 import { reasonOf } from '../fetch-failure.ts'
+import { isLoopbackUrl, statusOf } from './direct-request.ts'
 import type { HealthCheck } from './health-check.ts'
 
-/** Passes if the URL answers with a status from 200 to 299, also after redirects. */
+/**
+ * Passes if the URL answers with a status from 200 to 299, also after redirects. The check connects directly to an `http:` URL
+ * on a loopback address, unless you pass `fetch`. Other URLs use the global `fetch`, with its proxy settings.
+ */
 export function httpCheck(url: string | URL, options: { readonly fetch?: typeof fetch } = {}): HealthCheck {
+  if (options.fetch === undefined && isLoopbackUrl(url)) return directHttpCheck(url)
+  return statusCheck(url, async signal => {
+    const response = await (options.fetch ?? fetch)(url, { signal })
+    await response.body?.cancel()
+    return response.status
+  })
+}
+
+/** Like `httpCheck`, but connects directly to every URL. @internal */
+export function directHttpCheck(url: string | URL): HealthCheck {
+  return statusCheck(url, signal => statusOf(new URL(url), signal))
+}
+
+function statusCheck(url: string | URL, getStatus: (signal: AbortSignal) => Promise<number>): HealthCheck {
   return async signal => {
-    const response = await (options.fetch ?? fetch)(url, { signal }).catch((error: unknown) => {
+    const status = await getStatus(signal).catch((error: unknown) => {
       throw new Error(reasonOf(error), { cause: error })
     })
-    await response.body?.cancel()
-    if (!response.ok) throw new Error(`${String(url)} answered with status ${response.status}`)
+    // Other applications can read the message, so it leaves out the URL's credentials.
+    if (status < 200 || status > 299)
+      throw new Error(`${String(url).replace(/(?<=^\w+:\/\/)[^/?#]*@/, '')} answered with status ${status}`)
   }
 }
 

@@ -26,6 +26,7 @@ export interface ProbeResult {
 }
 
 const MAX_REDIRECTS = 5
+const MAX_HEADER_BYTES = 64 * 1024
 const REDIRECTS: ReadonlySet<number> = new Set([301, 302, 303, 307, 308])
 
 export function isNetworkProbe(probe: CheckProbe): probe is NetworkProbe {
@@ -136,6 +137,7 @@ function send(probe: HttpProbe, allowed: AllowedAddresses, signal: AbortSignal):
       method,
       headers: { 'User-Agent': 'Conclave health check' },
       agent: false,
+      maxHeaderSize: MAX_HEADER_BYTES,
       lookup: lookupWithin(allowed),
       ...trustOf(probe),
       signal,
