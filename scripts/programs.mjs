@@ -79,6 +79,7 @@ export const PROGRAMS = {
   temporal: { conda: ['temporalio-cli'] },
   traefik: { conda: ['traefik'], isForTests: true },
   vault: { conda: ['vault'], isForTests: true },
+  wrk: { debian: ['wrk'] },
 }
 
 export const TEST_PROGRAMS = Object.keys(PROGRAMS).filter(name => PROGRAMS[name].isForTests)

@@ -1,4 +1,4 @@
-// The baseline for CPU time: a proxy without checks, retries or limits. Its arguments are the ports of the copies.
+// The baseline for CPU time: a proxy without checks, retries or limits. Its arguments are the ports of the replicas.
 
 const http = require('node:http')
 

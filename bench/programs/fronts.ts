@@ -1,10 +1,11 @@
 import { execFile } from 'node:child_process'
-import { readFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { freePort, killAtExit, TestProcess } from '@conclave/testing'
+import { freePort, killAtExit, temporaryFolder, TestProcess } from '@conclave/testing'
 import { THIS_BUILD } from '../cluster/builds.ts'
 import { inCache, installLibraries } from '../queues/harness/install.ts'
+import { providedProgram } from './provided-program.ts'
 import { APP, Site } from './site.ts'
 
 export const COPIES = 3
@@ -63,17 +64,49 @@ export async function startPm2(): Promise<Front> {
   }
 }
 
-export async function startBareProxy(): Promise<Front> {
-  const start = (args: string[], port: number): TestProcess =>
-    new TestProcess(process.execPath, args, { env: { PORT: String(port) } })
+export function startBareProxy(): Promise<Front> {
+  return startProxy('bare proxy', (port, replicaPorts) =>
+    startNode([join(THIS_BUILD, 'bench/programs/bare-proxy.cjs'), ...replicaPorts.map(String)], port),
+  )
+}
+
+/** HAProxy gets one thread and the same balancing as Conclave's port. */
+export async function startHaproxy(): Promise<Front> {
+  const haproxy = providedProgram('haproxy')
+  const folder = temporaryFolder()
+  const front = await startProxy('HAProxy', (port, replicaPorts) => {
+    const config = join(folder.path, 'haproxy.cfg')
+    const lines = [
+      'global',
+      'nbthread 1',
+      'maxconn 400',
+      'listen web',
+      'mode http',
+      `bind 127.0.0.1:${port}`,
+      'balance leastconn',
+      'http-reuse always',
+      'option forwardfor',
+      ...['connect', 'client', 'server'].map(side => `timeout ${side} 60s`),
+      ...replicaPorts.map(each => `server replica${each} 127.0.0.1:${each}`),
+    ]
+    writeFileSync(config, `${lines.join('\n')}\n`)
+    return new TestProcess(haproxy, ['-db', '-f', config])
+  })
+  return { ...front, close: () => front.close().then(() => folder.remove()) }
+}
+
+function startNode(args: readonly string[], port: number): TestProcess {
+  return new TestProcess(process.execPath, args, { env: { PORT: String(port) } })
+}
+
+/** Starts unsupervised replicas behind a proxy. */
+async function startProxy(
+  name: string,
+  start: (port: number, replicaPorts: readonly number[]) => TestProcess,
+): Promise<Front> {
   const port = await freePort()
-  const ports = await Promise.all(Array.from({ length: COPIES }, () => freePort()))
-  const proxy = start([join(THIS_BUILD, 'bench/programs/bare-proxy.cjs'), ...ports.map(String)], port)
-  const processes = [proxy, ...ports.map(each => start([APP], each))]
-  return {
-    name: 'bare proxy',
-    port,
-    pid: proxy.pid,
-    close: () => Promise.all(processes.map(each => each.kill())),
-  }
+  const replicaPorts = await Promise.all(Array.from({ length: COPIES }, () => freePort()))
+  const proxy = start(port, replicaPorts)
+  const processes = [proxy, ...replicaPorts.map(each => startNode([APP], each))]
+  return { name, port, pid: proxy.pid, close: () => Promise.all(processes.map(each => each.kill())) }
 }

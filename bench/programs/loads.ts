@@ -1,8 +1,17 @@
+import { execFile } from 'node:child_process'
 import { Agent, request } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { promisify } from 'node:util'
+import { providedProgram } from './provided-program.ts'
 
 const TIMEOUT_MS = 5_000
 const STEADY_INTERVAL_MS = 20
+const WRK_HEADERS = [
+  'User-Agent: wrk',
+  'Accept: */*',
+  'Accept-Encoding: gzip, br',
+  `Cookie: session=${'0'.repeat(32)}`,
+]
 
 export interface Answer {
   readonly method: string
@@ -46,6 +55,25 @@ export async function failuresDuring(port: number, action: () => unknown): Promi
   const all = await Promise.all(answers)
   agent.destroy()
   return all.filter(({ status }) => status !== 200)
+}
+
+/** Keeps 32 connections busy with wrk. A Node.js client would use as much CPU time as the proxy. Rejects if a request fails. */
+export async function runWrk(
+  port: number,
+  path: string,
+  seconds: number,
+): Promise<{ requests: number; perSecond: number }> {
+  const { stdout } = await promisify(execFile)(providedProgram('wrk'), [
+    ...`--threads 1 --connections 32 --timeout ${TIMEOUT_MS / 1_000}s --duration ${Math.ceil(seconds)}s`.split(
+      ' ',
+    ),
+    ...WRK_HEADERS.flatMap(header => ['--header', header]),
+    `http://127.0.0.1:${port}${path}`,
+  ])
+  const requests = Number(/(\d+) requests in/.exec(stdout)?.[1])
+  if (!(requests > 0) || /Non-2xx|Socket errors/.test(stdout))
+    throw new Error(`requests have failed:\n${stdout}`)
+  return { requests, perSecond: Number(/Requests\/sec:\s+([\d.]+)/.exec(stdout)![1]) }
 }
 
 /** Keeps each connection busy. Returns the number of answers for each status. */

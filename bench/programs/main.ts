@@ -1,13 +1,13 @@
-// Compares `conclave up --listen` with pm2's cluster mode and a bare proxy. Linux only.
+// Compares `conclave up --listen` with pm2's cluster mode, HAProxy and a bare proxy. Linux only.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isStillRunning } from '@conclave/core'
 import { EmbeddedServerProcess, eventually } from '@conclave/testing'
 import { Choice, readArguments } from '../arguments.ts'
-import { cpuSecondsOf } from '../cpu-time.ts'
-import { COPIES, startBareProxy, startConclave, startPm2, type Front } from './fronts.ts'
+import { COPIES, startBareProxy, startConclave, startHaproxy, startPm2, type Front } from './fronts.ts'
 import { failuresDuring, saturate, send, type Answer } from './loads.ts'
 import type { ReleaseKind } from './site.ts'
+import { measureThroughput, printRatios } from './throughput.ts'
 
 const FREEZE_SECONDS = 75
 /** pm2 keeps failing after a bad release, so both fronts get the same time. */
@@ -38,14 +38,8 @@ function byMethod(failures: readonly Answer[]): Figures {
   return { 'failed GETs': gets, 'failed POSTs': failures.length - gets }
 }
 
-async function cpu({ port, pid }: Front): Promise<Figures> {
-  await saturate(port, '/', 32, 2)
-  const before = cpuSecondsOf(pid)
-  const { 200: served = 0 } = await saturate(port, '/', 32, seconds)
-  return {
-    'requests/s': served / seconds,
-    "front's CPU µs/request": (1e6 * (cpuSecondsOf(pid) - before)) / served,
-  }
+function cpu(front: Front): Promise<Figures> {
+  return measureThroughput(front, seconds)
 }
 
 async function restart(front: Front): Promise<Figures> {
@@ -111,7 +105,7 @@ function mediansOf(runs: readonly Figures[]): Figures {
 const server = await EmbeddedServerProcess.start()
 const fronts: Front[] = []
 try {
-  for (const start of [startConclave, startPm2, startBareProxy])
+  for (const start of [startConclave, startPm2, startHaproxy, startBareProxy])
     fronts.push(await start(server.connectString))
   for (const row of rows) {
     const contenders = fronts.filter(front => row === 'cpu' || front.restart !== undefined)
@@ -120,7 +114,9 @@ try {
     for (let round = 0; round < count; round++)
       for (const [front, figures] of runs) figures.push(await ROWS[row](front, await awaitCopies(front)))
     console.log(`${row}: median of ${count}`)
-    console.table(Object.fromEntries([...runs].map(([{ name }, figures]) => [name, mediansOf(figures)])))
+    const medians = Object.fromEntries([...runs].map(([{ name }, figures]) => [name, mediansOf(figures)]))
+    console.table(medians)
+    if (row === 'cpu') printRatios(medians)
   }
 } finally {
   await Promise.all(fronts.map(front => front.close()))
