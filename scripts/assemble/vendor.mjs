@@ -1,7 +1,7 @@
 // Bundles what Conclave uses of other people's packages. That is a twentieth of their size.
 
 import { readdirSync, readFileSync } from 'node:fs'
-import { isBuiltin } from 'node:module'
+import { createRequire, isBuiltin } from 'node:module'
 import { basename, join } from 'node:path'
 import { build } from 'esbuild'
 import { root } from '../workspaces.mjs'
@@ -16,6 +16,11 @@ const REQUIRED = /(?<=\bcreateRequire\d*\(import\.meta\.url\))\(['"](@[^'"]+)['"
 const REQUIRED_FILE = 'vendor/required.cjs'
 
 const S3_SDK = '@aws-sdk/client-s3'
+
+/** Notices for code that a package contains without its license file. */
+const FURTHER_NOTICES = {
+  undici: 'Conclave uses only its build of llhttp, under the same license: Copyright Fedor Indutny, 2018.',
+}
 
 const SHARED = {
   absWorkingDir: root,
@@ -62,7 +67,7 @@ export async function addVendor(files) {
       outdir: 'vendor',
       splitting: true,
       format: 'esm',
-      plugins: [onlyUsed(used), importedBuiltins],
+      plugins: [onlyUsed(used), importedBuiltins, llhttpAsBytes],
     }),
     build({
       ...SHARED,
@@ -141,6 +146,16 @@ const importedBuiltins = {
   },
 }
 
+/** undici's module exports a buffer. esbuild would import that buffer with one getter for each byte. */
+const llhttpAsBytes = {
+  name: 'llhttp-as-bytes',
+  setup: ({ onLoad }) =>
+    onLoad({ filter: /llhttp-wasm\.js$/, namespace: 'file' }, ({ path }) => ({
+      contents: createRequire(import.meta.url)(path),
+      loader: 'binary',
+    })),
+}
+
 /** Packages with the same text share it. */
 function licensesOf(folders) {
   const packagesByText = new Map()
@@ -153,8 +168,10 @@ function licensesOf(folders) {
     if (paths.length === 0 && license !== 'Apache-2.0')
       throw new Error(`${name} has no license file to ship.`)
     const text =
-      paths.map(path => readFileSync(path, 'utf8').trim()).join('\n\n') ||
-      "The file LICENSE of Conclave has this license's text."
+      paths
+        .map(path => readFileSync(path, 'utf8').trim())
+        .concat(FURTHER_NOTICES[name] ?? [])
+        .join('\n\n') || "The file LICENSE of Conclave has this license's text."
     packagesByText.set(text, [...(packagesByText.get(text) ?? []), `${name} ${version} (${license})`])
   }
   const sections = [...packagesByText].map(([text, names]) => `${names.join('\n')}\n\n${text}\n`)

@@ -43,6 +43,7 @@ test('install - the package has its license, and those of the packages that it c
     .flatMap(({ dependencies }) => dependencies)
     .filter(name => !/^(@conclave\/|tsx$)/.test(name))
   expect([...contained, 'preact'].filter(name => !licenses.includes(`\n${name} `))).toEqual([])
+  expect(licenses).toMatch(/llhttp.*Copyright Fedor Indutny/)
 })
 
 test('install - the package has each module that it starts by name', () => {

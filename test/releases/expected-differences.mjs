@@ -9,6 +9,11 @@ export const EXPECTED_DIFFERENCES = [
     reason: 'An agent without replicas closes its port, instead of answering with 503.',
   },
   {
+    file: 'test/cluster/agent/stable-port.test.ts',
+    test: 'stable port - explains a program that ignores PORT, and a port that is in use',
+    reason: 'The error responses of the port say "replica" instead of "copy".',
+  },
+  {
     file: 'test/gateway/browser.test.ts',
     test: 'overview - a node can be drained, and the cluster scaled',
     reason: 'The dashboard asks for a confirmation before it removes a target.',

@@ -131,7 +131,7 @@ test('stable port - explains a program that ignores PORT, and a port that is in 
   const listen = { port: await freePort() }
   const agent = await start(['node', '-e', HANG], { listen, healing: { startTimeoutMs: 500 } })
   expect((await nextExit(agent)).problem).toContain('does not listen on port')
-  expect(await ask(listen.port)).toBe('no copy is healthy\n')
+  expect(await ask(listen.port)).toBe('no replica is healthy\n')
   await expect(start(['true'], { listen })).rejects.toThrow(new RegExp(`${listen.port}.* use`))
 })
 

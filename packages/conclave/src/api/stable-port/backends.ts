@@ -1,10 +1,8 @@
-import { Agent } from 'node:http'
 import type { StablePortEvent } from '@conclave/cluster'
 import type { Endpoint } from '@conclave/core'
+import { ConnectionPool } from './connection-pool.ts'
 import { FailurePenalty, PenaltyDuration } from './failure-penalty.ts'
 
-/** The proxy must close an idle connection before the replica does, or a request could cross the close. Gunicorn waits only 2 s. */
-const KEEP_ALIVE_TIMEOUT_MS = 1_000
 const REFUSAL_REPORT_INTERVAL_MS = 1_000
 /** Shares of `maxPending`. The gap keeps a replica at the threshold from causing an event for each request. */
 const CROWDED_ABOVE = 0.5
@@ -22,16 +20,28 @@ export interface OpenRequest {
   onDrain(): void
 }
 
+/** A replica's record of an open request. Only `Backend` changes it. */
+export interface RequestEntry {
+  readonly backend: Backend
+  readonly request: OpenRequest
+  index: number
+  /** `undefined` once the response has begun. */
+  pendingSince: number | undefined
+}
+
 /** One replica, with its connections and its open requests. */
 export class Backend {
   readonly endpoint: Endpoint
-  readonly agent = new Agent({ keepAlive: true, timeout: KEEP_ALIVE_TIMEOUT_MS })
-  readonly open = new Set<OpenRequest>()
-  /** The open requests whose response has not begun. */
-  readonly #pendingSince = new Map<OpenRequest, number>()
+  readonly pool: ConnectionPool
   readonly penalty: FailurePenalty
+  /**
+   * Do not use a `Set` or a `Map` here. V8 links each discarded hash table to its successor, so one table in the old generation
+   * keeps all later requests alive until a full garbage collection.
+   */
+  readonly #open: RequestEntry[] = []
   readonly #settings: BackendSettings
   readonly #penaltyDuration: PenaltyDuration
+  #pending = 0
   #onDrained: (() => void) | undefined
   #isRouted = false
   #isCrowded = false
@@ -39,13 +49,19 @@ export class Backend {
 
   constructor(endpoint: Endpoint, settings: BackendSettings, penaltyDuration: PenaltyDuration) {
     this.endpoint = endpoint
+    this.pool = new ConnectionPool(endpoint, settings.now)
     this.penalty = new FailurePenalty(penaltyDuration, settings.maxPending)
     this.#settings = settings
     this.#penaltyDuration = penaltyDuration
   }
 
+  /** The number of open requests whose response has not begun. */
   get pending(): number {
-    return this.#pendingSince.size
+    return this.#pending
+  }
+
+  get isIdle(): boolean {
+    return this.#open.length === 0
   }
 
   setRouted(isRouted: boolean): void {
@@ -57,17 +73,18 @@ export class Backend {
     return this.#onDrained !== undefined
   }
 
-  add(request: OpenRequest): void {
-    this.open.add(request)
-    this.#pendingSince.set(request, this.#settings.now())
+  add(request: OpenRequest): RequestEntry {
+    const entry = { backend: this, request, index: this.#open.length, pendingSince: this.#settings.now() }
+    this.#open.push(entry)
+    this.#pending++
     this.#reportCrowding()
+    return entry
   }
 
-  onResponse(request: OpenRequest, status: number): void {
-    const since = this.#pendingSince.get(request)
+  onResponse(entry: RequestEntry, status: number): void {
+    const since = entry.pendingSince
     if (since === undefined) return
-    this.#pendingSince.delete(request)
-    this.#reportCrowding()
+    this.#endPending(entry)
     if (status >= 500) return this.onFailure()
     this.penalty.onSuccess()
     this.#penaltyDuration.onSuccess(this.#settings.now() - since)
@@ -84,21 +101,31 @@ export class Backend {
     this.#settings.onEvent({ type: 'refused', port: this.endpoint.port })
   }
 
-  remove(request: OpenRequest): void {
-    this.open.delete(request)
-    this.#pendingSince.delete(request)
-    this.#reportCrowding()
-    if (this.open.size === 0) this.#onDrained?.()
+  /** Call it once for each entry. */
+  remove(entry: RequestEntry): void {
+    const last = this.#open.pop()!
+    if (last !== entry) {
+      last.index = entry.index
+      this.#open[entry.index] = last
+    }
+    if (entry.pendingSince !== undefined) this.#endPending(entry)
+    if (this.isIdle) this.#onDrained?.()
   }
 
   async drain(): Promise<void> {
     await new Promise<void>(resolve => {
       this.#onDrained = resolve
-      if (this.open.size === 0) resolve()
-      for (const request of this.open) request.onDrain()
+      if (this.isIdle) resolve()
+      for (const { request } of [...this.#open]) request.onDrain()
     })
     // Idle connections would delay the replica's own shutdown.
-    this.agent.destroy()
+    this.pool.close()
+  }
+
+  #endPending(entry: RequestEntry): void {
+    entry.pendingSince = undefined
+    this.#pending--
+    this.#reportCrowding()
   }
 
   #reportCrowding(): void {
@@ -130,7 +157,7 @@ export class Backends {
 
   route(replicas: readonly Endpoint[]): void {
     for (const [port, backend] of this.#byPort)
-      if (backend.open.size === 0 && !this.#healthy.includes(backend)) this.#byPort.delete(port)
+      if (backend.isIdle && !this.#healthy.includes(backend)) this.#byPort.delete(port)
     const previous = this.#healthy
     this.#healthy = replicas.map(endpoint => {
       const known = this.#byPort.get(endpoint.port)

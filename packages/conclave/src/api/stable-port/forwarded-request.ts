@@ -1,33 +1,44 @@
-import {
-  request as sendRequest,
-  STATUS_CODES,
-  type ClientRequest,
-  type IncomingMessage,
-  type ServerResponse,
-} from 'node:http'
-import type { Socket } from 'node:net'
-import type { Backend, Backends, OpenRequest } from './backends.ts'
-import { encodeHead, endToEndHeaders, hasBody, headersForReplica, WEBSOCKET_UPGRADE } from './headers.ts'
+import { STATUS_CODES, type IncomingMessage, type ServerResponse } from 'node:http'
+import type { Backend, Backends, OpenRequest, RequestEntry } from './backends.ts'
+import { allowsReuse } from './connection-pool.ts'
+import { encodeHead, findHeader, hasBody, headersForClient, headForReplica, sortHeaders } from './headers.ts'
+import type { ConnectionUser, ReplicaConnection } from './replica-connection.ts'
+import type { ResponseHead } from './response-parser.ts'
+import { lingerDuringUpload, Upload } from './upload.ts'
+import { WebSocketTunnel } from './websocket-tunnel.ts'
 
 const SAFE_METHODS = new Set(['GET', 'HEAD', 'OPTIONS'])
 const EVENT_STREAM = /^text\/event-stream\s*(?:;|$)/i
+export const NO_HEALTHY_REPLICA = 'no replica is healthy'
 
 export interface ProxyContext {
   readonly backends: Backends
   readonly trustProxy: boolean
+  readonly idleTimeoutMs: number
   readonly onFailure: (reason: string) => void
 }
 
-/** One request on its way through the proxy. Bodies stream in both directions, with back-pressure. */
-export class ForwardedRequest implements OpenRequest {
+/**
+ * One request on its way through the proxy. Bodies stream in both directions, with back-pressure. The request gives up its
+ * connection when the replica is done, but stays open for a drain until the client has its response.
+ */
+export class ForwardedRequest implements OpenRequest, ConnectionUser {
   readonly #context: ProxyContext
   readonly #request: IncomingMessage
   readonly #response: ServerResponse
   readonly #isWebSocket: boolean
+  readonly #hasBody: boolean
   readonly #tried: Backend[] = []
-  #upstream: ClientRequest | undefined
-  /** A request may be what crashes a replica, so it reaches at most two. */
+  #entry: RequestEntry | undefined
+  #connection: ReplicaConnection | undefined
+  /** Set while the replica lacks a part of the body. */
+  #upload: Upload | undefined
+  /** Retry at most once, because this request may be what crashes replicas. */
   #mayRepeat: boolean
+  #isReusable = false
+  /** Whether only the end of the client's connection marks the end of the body. */
+  #isCloseDelimited = false
+  #isResponseClosed = false
   /** Set for a WebSocket or an event stream, whose client is expected to reconnect. */
   #endStream: (() => void) | undefined
 
@@ -41,17 +52,17 @@ export class ForwardedRequest implements OpenRequest {
     this.#request = request
     this.#response = response
     this.#isWebSocket = isWebSocket
-    this.#mayRepeat = SAFE_METHODS.has(request.method!) && !hasBody(request)
+    this.#hasBody = hasBody(request)
+    this.#mayRepeat = SAFE_METHODS.has(request.method!) && !this.#hasBody
   }
 
   start(): void {
-    if (this.#request.socket.destroyed) return
+    if (!this.#request.socket.writable) return
     const { backends } = this.#context
     const backend = backends.pick(this.#tried)
     if (backend === undefined)
-      return this.#fail(503, backends.hasHealthy ? 'all copies are busy' : 'no copy is healthy')
-    this.#response.on('close', () => this.#onResponseClosed())
-    this.#response.on('timeout', () => this.#fail(504, 'the request was idle for too long'))
+      return this.#fail(503, backends.hasHealthy ? 'all replicas are busy' : NO_HEALTHY_REPLICA)
+    this.#response.on('close', () => this.#onResponseClosed()).on('timeout', () => this.#onTimeout())
     this.#send(backend)
   }
 
@@ -59,144 +70,220 @@ export class ForwardedRequest implements OpenRequest {
     this.#endStream?.()
   }
 
+  onData(bytes: Buffer): void {
+    const response = this.#response
+    // These bytes follow a complete response, during the rest of an accepted upload.
+    if (response.writableEnded) return
+    const { head, body, isComplete, surplusBytes, failure } = this.#connection!.parser.parse(bytes)
+    if (head?.status === 101) return this.#onUpgrade(head, bytes.subarray(bytes.length - surplusBytes))
+    if (head !== undefined && !this.#writeHead(head)) return
+    if (isComplete) return this.#complete(body, surplusBytes === 0)
+    // An empty write flushes the head, because the body may come much later.
+    if (head !== undefined || body !== '') this.#writeBody(body)
+    if (failure !== undefined) this.#onBroken(failure)
+    else if (head !== undefined && this.#isEventStream(head))
+      this.#endAtDrain(() => this.#complete('', false))
+  }
+
+  onClose(error: NodeJS.ErrnoException | undefined): void {
+    const { headersSent, statusCode, writableEnded } = this.#response
+    if (writableEnded) return this.#endUpload()
+    // A reset may have cut the body short, but it is the normal end of a refused upload.
+    const isOrderly = error === undefined || (this.#hasBody && statusCode >= 300)
+    if (isOrderly && this.#connection!.parser.endsAtClose) {
+      this.#disconnect()
+      return this.#complete('', false)
+    }
+    this.#onBroken(
+      headersSent ? 'the replica did not finish its response' : 'the replica did not answer',
+      error,
+    )
+  }
+
   #send(backend: Backend): void {
     const request = this.#request
-    const {
-      agent,
-      endpoint: { host, port },
-    } = backend
-    const headers = headersForReplica(request, this.#context.trustProxy)
-    if (this.#isWebSocket) headers.push(...WEBSOCKET_UPGRADE)
-    let upstream: ClientRequest
-    try {
-      upstream = sendRequest({ agent, host, port, method: request.method, path: request.url, headers })
-    } catch {
-      return this.#fail(400, 'the request is malformed')
-    }
-    this.#upstream = upstream
+    const head = headForReplica(request, this.#context.trustProxy, this.#isWebSocket)
+    const connection = backend.pool.acquire(this)
+    const { socket } = connection
+    this.#connection = connection
     this.#tried.push(backend)
-    backend.add(this)
-    upstream.on('error', error => this.#onError(backend, upstream, error))
-    upstream.on('response', answer => this.#onResponse(backend, answer))
-    upstream.on('upgrade', (answer, socket, head) => this.#onUpgrade(backend, answer, socket, head))
-    if (!hasBody(request)) upstream.end()
-    else
-      upstream.on('socket', socket => {
-        // The body stays unread until the replica accepts the connection, so that another replica can still get it.
-        if (socket.connecting) socket.once('connect', () => request.pipe(upstream))
-        else request.pipe(upstream)
-      })
+    this.#entry = backend.add(this)
+    connection.parser.expectResponseTo(request.method!)
+    if (!this.#hasBody) {
+      socket.write(head, 'latin1')
+      return
+    }
+    const startUpload = (): void => {
+      this.#upload = new Upload(request, socket, () => this.#onUploaded())
+      this.#upload.start(head)
+    }
+    // The body stays unread until the replica accepts the connection, so that another replica can still get it.
+    if (connection.hasConnected) startUpload()
+    else socket.once('connect', startUpload)
   }
 
-  #onError(backend: Backend, upstream: ClientRequest, { syscall, code }: NodeJS.ErrnoException): void {
-    // A response that has begun reports its own failure.
-    if (upstream !== this.#upstream || this.#response.headersSent) return
-    this.#release()
+  /** Retries the request if that is safe, and fails it otherwise. */
+  #onBroken(reason: string, error?: NodeJS.ErrnoException): void {
+    if (this.#response.headersSent) return this.#fail(502, reason)
     const { backends } = this.#context
-    const wasSent = syscall !== 'connect'
-    if (code === 'ECONNREFUSED') backend.onRefused()
-    else if (!upstream.reusedSocket) backend.onFailure()
-    let next: Backend | undefined
+    const { backend } = this.#entry!
+    const { hasConnected: wasSent, idleSinceMs } = this.#connection!
     // A healthy replica may just have closed an idle connection.
+    const wasReused = idleSinceMs !== undefined
+    this.#release()
+    if (error?.code === 'ECONNREFUSED') backend.onRefused()
+    else if (!wasReused) backend.onFailure()
+    let next: Backend | undefined
     if (!wasSent || this.#mayRepeat)
-      next = backends.pick(this.#tried) ?? (upstream.reusedSocket ? backends.pick([]) : undefined)
+      next = backends.pick(this.#tried) ?? (wasReused ? backends.pick([]) : undefined)
     if (wasSent) this.#mayRepeat = false
     if (next !== undefined) this.#send(next)
-    else if (wasSent) this.#fail(502, 'the copy did not answer')
-    else this.#fail(503, 'no copy accepts a connection')
+    else if (wasSent) this.#fail(502, reason)
+    else this.#fail(503, 'no replica accepts a connection')
   }
 
-  #onResponse(backend: Backend, answer: IncomingMessage): void {
+  /** Returns false if the request has failed instead. */
+  #writeHead({ status, reason, headers, isKeepAlive }: ResponseHead): boolean {
     const response = this.#response
-    backend.onResponse(this, answer.statusCode!)
+    const sorted = sortHeaders(headers)
+    this.#entry!.backend.onResponse(this.#entry!, status)
+    if (sorted.codings.length > 0 && !response.useChunkedEncodingByDefault) {
+      this.#fail(502, "the replica's transfer coding needs a client with HTTP/1.1")
+      return false
+    }
     try {
-      response.writeHead(answer.statusCode!, answer.statusMessage, endToEndHeaders(answer))
+      response.writeHead(status, reason, headersForClient(sorted))
     } catch {
-      return this.#fail(502, 'the response of the copy is malformed')
+      this.#fail(502, "the replica's response is malformed: Invalid status line")
+      return false
     }
-    answer.on('error', () => {
-      if (this.#upstream !== undefined) this.#fail(502, 'the copy did not finish its response')
-    })
-    answer.pipe(response)
-    if (answer.headers['content-length'] !== undefined) return
-    // The first chunk of a stream may come much later.
-    process.nextTick(() => answer.complete || response.flushHeaders())
-    // Events in answer to a POST are a finite result, which must complete.
-    if (this.#request.method === 'GET' && EVENT_STREAM.test(answer.headers['content-type'] ?? ''))
-      this.#endAtDrain(backend, () => {
-        answer.unpipe(response)
-        response.end()
-        this.#release()
-      })
+    // A server may no longer read HTTP from a connection whose upgrade it has refused.
+    this.#isReusable = isKeepAlive && !this.#isWebSocket && allowsReuse(sorted.keepAlive)
+    this.#isCloseDelimited = !sorted.hasLength && !response.chunkedEncoding
+    return true
   }
 
-  #onUpgrade(backend: Backend, answer: IncomingMessage, replica: Socket, head: Buffer): void {
+  #writeBody(body: string): void {
+    const { socket } = this.#connection!
+    if (this.#response.write(body, 'latin1') || socket.isPaused()) return
+    socket.pause()
+    this.#response.once('drain', () => this.#connection?.socket.resume())
+  }
+
+  /** Events in answer to a POST are a finite result, which must complete. */
+  #isEventStream({ headers }: ResponseHead): boolean {
+    return (
+      this.#request.method === 'GET' &&
+      findHeader(headers, 'content-length') === undefined &&
+      EVENT_STREAM.test(findHeader(headers, 'content-type') ?? '')
+    )
+  }
+
+  /** `isClean` says that the connection is exactly at the end of the replica's response. */
+  #complete(body: string, isClean: boolean): void {
+    const connection = this.#connection
+    this.#endStream = undefined
+    if (this.#upload === undefined && isClean && this.#isReusable) {
+      this.#connection = undefined
+      this.#entry!.backend.pool.release(connection!)
+    } else if (this.#upload !== undefined && this.#response.statusCode < 300)
+      // A replica may accept an upload before it has read all of it. The request then stays open until it is sent.
+      connection!.socket.resume().setTimeout(this.#context.idleTimeoutMs, () => this.#endUpload())
+    else this.#disconnect()
+    lingerDuringUpload(this.#request)
+    this.#response.end(body, 'latin1')
+  }
+
+  #onUpgrade({ status, reason, headers }: ResponseHead, firstBytes: Buffer): void {
+    if (!this.#isWebSocket) return this.#fail(502, "the replica's response is malformed: Unrequested upgrade")
     const client = this.#request.socket
-    replica.setTimeout(0).on('error', () => client.destroy())
-    if (!this.#isWebSocket) {
-      replica.destroy()
-      return this.#fail(502, 'the response of the copy is malformed')
-    }
-    backend.onResponse(this, answer.statusCode!)
+    const tunnel = new WebSocketTunnel(client, this.#connection!)
+    this.#entry!.backend.onResponse(this.#entry!, status)
     this.#response.removeAllListeners('timeout').on('timeout', () => client.destroy())
-    client.write(encodeHead('HTTP/1.1 101 Switching Protocols', answer.rawHeaders))
-    client.write(head)
-    client.on('close', () => replica.destroy())
-    replica.on('close', () => client.destroySoon())
-    client.pipe(replica).pipe(client)
-    this.#endAtDrain(backend, () => client.destroy())
+    client.write(encodeHead(`HTTP/1.1 101 ${reason}`, headers), 'latin1')
+    tunnel.start(firstBytes)
+    this.#endAtDrain(() => tunnel.close())
   }
 
-  #endAtDrain(backend: Backend, end: () => void): void {
+  #endAtDrain(end: () => void): void {
     this.#endStream = end
-    if (backend.isDraining) end()
+    if (this.#entry!.backend.isDraining) end()
   }
 
-  /** A replica may accept an upload before it has read all of it. The request then stays open until its body has arrived. */
+  #onUploaded(): void {
+    this.#stopUpload()
+    if (this.#response.writableEnded) this.#endUpload()
+  }
+
+  /** Ends an upload that has outlasted its response. */
+  #endUpload(): void {
+    this.#disconnect()
+    if (this.#isResponseClosed) this.#release()
+  }
+
   #onResponseClosed(): void {
-    const upstream = this.#upstream
     const client = this.#request.socket
-    const isAccepted = this.#response.writableEnded && this.#response.statusCode < 300 && !client.destroyed
-    if (!isAccepted || upstream === undefined || upstream.destroyed || !hasBody(this.#request))
+    this.#isResponseClosed = true
+    if (this.#upload === undefined || !this.#response.writableEnded || client.destroyed)
       return this.#release()
-    // Node.js stops forwarding this event at the end of the response.
-    const resume = (): boolean => upstream.emit('drain')
-    const replica = upstream.socket!.on('drain', resume)
-    const release = (): void => {
-      replica.off('drain', resume)
-      client.off('close', release)
-      this.#release()
+    if (this.#request.complete) return
+    // Node.js no longer tells the request when its client leaves.
+    const releaseIfCut = (): void => {
+      if (!this.#request.complete) this.#release()
     }
-    client.on('close', release)
-    upstream.on('close', release)
-    resume()
+    client.once('close', releaseIfCut)
+    this.#request.once('end', () => client.off('close', releaseIfCut))
   }
 
-  /** Aborts an unfinished request to the replica. The connection of a finished request is back in the pool. */
+  #onTimeout(): void {
+    const hasBegun = this.#response.headersSent
+    if (this.#entry !== undefined) this.#fail(504, 'the request was idle for too long')
+    if (hasBegun) this.#destroyClient()
+  }
+
+  #stopUpload(): void {
+    this.#upload?.stop()
+    this.#upload = undefined
+  }
+
+  /** Aborts whatever the replica has not finished. */
+  #disconnect(): void {
+    this.#stopUpload()
+    this.#connection?.destroy()
+    this.#connection = undefined
+  }
+
   #release(): void {
-    const upstream = this.#upstream
-    if (upstream === undefined) return
-    this.#upstream = undefined
-    // After an early response, the rest of the body would block the client's connection.
-    if (this.#request.readableFlowing !== null && !this.#request.readableEnded)
-      this.#request.unpipe(upstream).resume()
-    upstream.destroy()
-    this.#tried.at(-1)!.remove(this)
+    this.#disconnect()
+    this.#entry?.backend.remove(this.#entry)
+    this.#entry = undefined
   }
 
   #fail(status: number, reason: string): void {
     const response = this.#response
     this.#release()
     this.#context.onFailure(reason)
-    if (response.headersSent) {
-      // Only a broken connection tells the client that the body is incomplete.
-      response.destroy()
-      return
-    }
+    lingerDuringUpload(this.#request)
+    if (response.headersSent) return this.#cutResponse()
+    const body = `${reason}\n`
     response.writeHead(status, STATUS_CODES[status], {
       'Content-Type': 'text/plain',
+      'Content-Length': body.length,
       ...(status === 503 ? { 'Retry-After': '1' } : { Connection: 'close' }),
     })
-    response.end(`${reason}\n`)
+    response.end(body)
+  }
+
+  /** Only a broken connection tells the client that the body is incomplete. The client first gets what has arrived. */
+  #cutResponse(): void {
+    const client = this.#request.socket
+    if (this.#isCloseDelimited) client.write('', () => this.#destroyClient())
+    else client.destroySoon()
+  }
+
+  #destroyClient(): void {
+    const client = this.#request.socket
+    if (this.#isCloseDelimited && !client.destroyed) client.resetAndDestroy()
+    else client.destroy()
   }
 }

@@ -1,4 +1,5 @@
-// Headers are flat lists of names and values, like `rawHeaders`. That keeps their case, order and repetitions.
+// Headers are flat lists of names and values, like `rawHeaders`. That keeps their case, order and repetitions. Each
+// character stands for one byte, so all writes use Latin-1.
 
 import type { IncomingMessage } from 'node:http'
 
@@ -15,42 +16,93 @@ const HOP_BY_HOP = new Set([
 ])
 /** CGI and WSGI servers read `_` as `-`. */
 const FORWARDING = /^(?:x[-_]forwarded[-_]|forwarded$|x[-_]real[-_]ip$)/
+/** Some servers demand a length with these methods, even without a body. */
+const METHODS_WITH_BODY = new Set(['POST', 'PUT', 'PATCH'])
+const NON_ASCII = /[\x80-\xff]/
 
-export const WEBSOCKET_UPGRADE = ['Connection', 'Upgrade', 'Upgrade', 'websocket'] as const
-
-export function hasBody({ headers }: IncomingMessage): boolean {
-  return headers['transfer-encoding'] !== undefined || Number(headers['content-length']) > 0
+/** The headers of one message, split into those for the next hop and what the others say. */
+export interface SortedHeaders {
+  readonly endToEnd: string[]
+  /** The transfer codings that still apply after the parser has removed `chunked`. */
+  readonly codings: readonly string[]
+  readonly keepAlive: string | undefined
+  readonly hasLength: boolean
 }
 
-/** Returns the headers for the next hop. `omit` gets names in lower case. */
-export function endToEndHeaders(
-  { rawHeaders, headers }: IncomingMessage,
-  omit?: (name: string) => boolean,
-): string[] {
-  const { connection = 'keep-alive' } = headers
-  const listed =
-    connection === 'keep-alive'
-      ? undefined
-      : connection
-          .toLowerCase()
-          .split(',')
-          .map(name => name.trim())
-  const kept: string[] = []
-  for (let index = 0; index < rawHeaders.length; index += 2) {
-    const name = rawHeaders[index]!.toLowerCase()
-    // Without its length, a body would pass for the next request.
-    const isListed = listed?.includes(name) === true && name !== 'content-length' && name !== 'host'
-    if (!HOP_BY_HOP.has(name) && !isListed && omit?.(name) !== true)
-      kept.push(rawHeaders[index]!, rawHeaders[index + 1]!)
+export function isChunked({ headers }: IncomingMessage): boolean {
+  const value = headers['transfer-encoding']
+  // The parser ignores an empty value.
+  return value !== undefined && value !== ''
+}
+
+export function hasBody(request: IncomingMessage): boolean {
+  return isChunked(request) || Number(request.headers['content-length']) > 0
+}
+
+/** `omit` gets names in lower case. */
+export function sortHeaders(raw: readonly string[], omit?: (name: string) => boolean): SortedHeaders {
+  let endToEnd: string[] = []
+  const listed: string[] = []
+  const codings: string[] = []
+  let keepAlive: string | undefined
+  let hasLength = false
+  for (let index = 0; index < raw.length; index += 2) {
+    const name = raw[index]!.toLowerCase()
+    const value = raw[index + 1]!
+    if (name === 'content-length') hasLength = true
+    if (!HOP_BY_HOP.has(name)) {
+      if (omit?.(name) !== true) endToEnd.push(raw[index]!, value)
+    } else if (name === 'keep-alive') keepAlive = value
+    else if (name === 'connection' && value !== 'keep-alive')
+      // Without its length, a body would pass for the next request.
+      listed.push(...tokensOf(value).filter(token => token !== 'content-length' && token !== 'host'))
+    else if (name === 'transfer-encoding' && value !== 'chunked')
+      codings.push(...tokensOf(value).filter(token => token !== 'chunked' && token !== 'identity'))
   }
-  return kept
+  if (listed.length > 0) {
+    const names = new Set(listed)
+    endToEnd = endToEnd.filter((_, index, all) => !names.has(all[index - (index % 2)]!.toLowerCase()))
+  }
+  return { endToEnd, codings, keepAlive, hasLength }
 }
 
-export function headersForReplica(request: IncomingMessage, trustProxy: boolean): string[] {
-  const { headers, method, socket } = request
-  const kept = endToEndHeaders(request, name =>
-    trustProxy ? name === 'x-forwarded-for' : FORWARDING.test(name),
-  )
+function tokensOf(value: string): string[] {
+  return value.toLowerCase().match(/[^\s,]+/g) ?? []
+}
+
+/** Returns the value of the first header with this name, which must be in lower case. */
+export function findHeader(headers: readonly string[], name: string): string | undefined {
+  return headers[indexOfHeader(headers, name) + 1]
+}
+
+/** Returns the length of the list if the header is missing. */
+function indexOfHeader(headers: readonly string[], name: string, from = 0): number {
+  let index = from
+  for (; index < headers.length; index += 2)
+    if (headers[index]!.length === name.length && headers[index]!.toLowerCase() === name) break
+  return index
+}
+
+/** Returns the headers for `writeHead`. */
+export function headersForClient({ endToEnd: headers, codings, hasLength }: SortedHeaders): string[] {
+  if (codings.length > 0 && !hasLength) headers.push('Transfer-Encoding', [...codings, 'chunked'].join(', '))
+  if (!hasLength) return headers
+  // `writeHead` corrupts or rejects a non-ASCII `Content-Disposition` that follows the length, so the length moves last.
+  const lengthAt = indexOfHeader(headers, 'content-length')
+  const hasLaterDisposition = indexOfHeader(headers, 'content-disposition', lengthAt) < headers.length
+  if (hasLaterDisposition && headers.some(text => NON_ASCII.test(text)))
+    headers.push(...headers.splice(lengthAt, 2))
+  return headers
+}
+
+const isForwarding = (name: string): boolean => FORWARDING.test(name)
+const isForwardedFor = (name: string): boolean => name === 'x-forwarded-for'
+
+/** Returns the request line and the headers that the replica gets. */
+export function headForReplica(request: IncomingMessage, trustProxy: boolean, isWebSocket: boolean): string {
+  const { headers, method, socket, url } = request
+  const sorted = sortHeaders(request.rawHeaders, trustProxy ? isForwardedFor : isForwarding)
+  const kept = sorted.endToEnd
   const trusted = trustProxy ? headers : {}
   const client = socket.remoteAddress?.replace(/^::ffff:/, '') ?? 'unknown'
   const earlier = trusted['x-forwarded-for']
@@ -59,15 +111,17 @@ export function headersForReplica(request: IncomingMessage, trustProxy: boolean)
   // HTTP/1.0 needs no host, but the replica gets HTTP/1.1.
   if (headers.host === undefined) kept.push('Host', 'localhost')
   else if (trusted['x-forwarded-host'] === undefined) kept.push('X-Forwarded-Host', headers.host)
-  if (headers['transfer-encoding'] !== undefined) kept.push('Transfer-Encoding', headers['transfer-encoding'])
-  // Node.js would send an empty body in chunks, which simple servers cannot read.
-  else if (headers['content-length'] === undefined && method !== 'GET' && method !== 'HEAD')
-    kept.push('Content-Length', '0')
-  return kept
+  if (isChunked(request)) kept.push('Transfer-Encoding', [...sorted.codings, 'chunked'].join(', '))
+  else if (!sorted.hasLength && METHODS_WITH_BODY.has(method!)) kept.push('Content-Length', '0')
+  if (isWebSocket) kept.push('Connection', 'Upgrade', 'Upgrade', 'websocket')
+  else kept.push('Connection', 'keep-alive')
+  return encodeHead(`${method} ${url} HTTP/1.1`, kept)
 }
 
-/** Serializes headers that the HTTP parser has accepted. */
-export function encodeHead(firstLine: string, headers: readonly string[]): Buffer {
-  const lines = headers.map((text, index) => (index % 2 === 0 ? `${text}: ` : `${text}\r\n`))
-  return Buffer.from(`${firstLine}\r\n${lines.join('')}\r\n`, 'latin1')
+/** Serializes headers that an HTTP parser has accepted. */
+export function encodeHead(firstLine: string, headers: readonly string[]): string {
+  let head = `${firstLine}\r\n`
+  for (let index = 0; index < headers.length; index += 2)
+    head += `${headers[index]}: ${headers[index + 1]}\r\n`
+  return `${head}\r\n`
 }

@@ -24,5 +24,7 @@ export type FromProxy =
   /** Answers the message with this `id`. */
   | { readonly type: 'done'; readonly id: number }
   | StablePortEvent
+  /** How many requests got a 503 during a start that has then succeeded. Most come from clients that wait for the start. */
+  | { readonly type: 'tooEarly'; readonly count: number }
   /** How many requests or connections have failed for this reason since the last report. */
   | { readonly type: 'failed'; readonly reason: string; readonly count: number }

@@ -11,6 +11,8 @@ export const openStablePort: OpenStablePort = async (options, logger, onEvent) =
   const { host = '127.0.0.1', port } = options
   const proxy = new PortHandle({ ...options, host }, logger, onEvent)
   try {
+    if (!('WebAssembly' in globalThis))
+      throw new Error('the port needs WebAssembly, which --jitless turns off')
     await proxy.open()
   } catch (error) {
     await proxy.close()
@@ -118,6 +120,10 @@ class PortHandle implements StablePort, ThreadUser {
         return this.#onEvent(message)
       case 'refused':
         return this.#onEvent(message)
+      case 'tooEarly':
+        return this.#logger.log('info', 'requests got a 503 before the first replica was ready', {
+          count: message.count,
+        })
       case 'failed':
         this.#logger.log('warn', 'requests to the port fail', {
           reason: message.reason,

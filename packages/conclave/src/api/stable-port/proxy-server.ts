@@ -1,5 +1,6 @@
-// Node.js parses and frames all HTTP here. Proxy libraries add little to that, and leave out what this port is for: balancing,
-// retries, draining and load shedding.
+// The proxy of one port. The server of `node:http` faces the clients, with its timeouts and limits. Each request becomes a
+// `ForwardedRequest`, which picks a replica from `Backends` and takes a connection from that replica's `ConnectionPool`.
+// llhttp parses the responses. The client of `node:http` would cost more CPU time than all the rest together.
 
 import { createServer, ServerResponse, type IncomingMessage, type Server } from 'node:http'
 import type { Socket } from 'node:net'
@@ -7,7 +8,7 @@ import type { StablePortEvent, StablePortOptions } from '@conclave/cluster'
 import { acceptFirst } from './accept-first.ts'
 import { Backends } from './backends.ts'
 import { ForwardedRequest, type ProxyContext } from './forwarded-request.ts'
-import { encodeHead, endToEndHeaders, hasBody } from './headers.ts'
+import { encodeHead, hasBody, sortHeaders } from './headers.ts'
 
 const SERVER_OPTIONS = {
   // Newer versions of Node.js ask this. Older versions need `declineUpgrade`.
@@ -38,6 +39,7 @@ export function createProxy(
   const context = {
     backends: new Backends({ maxPending: maxPendingRequests, onEvent, now: () => performance.now() }),
     trustProxy: options.trustProxy === true,
+    idleTimeoutMs,
     onFailure,
   }
   const server = createServer({ ...SERVER_OPTIONS, keepAliveTimeout: idleTimeoutMs }, (request, response) => {
@@ -106,9 +108,9 @@ function responseOn(request: IncomingMessage): ServerResponse | undefined {
  */
 function declineUpgrade(server: Server, request: IncomingMessage): void {
   const { socket, method, url, httpVersion, headers } = request
-  const kept = [...endToEndHeaders(request), 'Connection', 'close']
+  const kept = [...sortHeaders(request.rawHeaders).endToEnd, 'Connection', 'close']
   for (const name of ['transfer-encoding', 'expect'] as const)
     if (headers[name] !== undefined) kept.push(name, headers[name])
-  socket.unshift(encodeHead(`${method} ${url} HTTP/${httpVersion}`, kept))
+  socket.unshift(Buffer.from(encodeHead(`${method} ${url} HTTP/${httpVersion}`, kept), 'latin1'))
   server.emit('connection', socket)
 }

@@ -1,4 +1,6 @@
 import type { StablePortOptions } from '@conclave/cluster'
+import type { Endpoint } from '@conclave/core'
+import { NO_HEALTHY_REPLICA } from './forwarded-request.ts'
 import { Listener } from './listener.ts'
 import type { FromProxy, ToProxy } from './messages.ts'
 import { createProxy } from './proxy-server.ts'
@@ -14,6 +16,8 @@ export function servePort(
 ): (message: ToProxy) => void {
   const failures = new Map<string, number>()
   let reportTimer: NodeJS.Timeout | undefined
+  /** Whether the port has had no healthy replica since it opened. */
+  let isStarting = false
 
   function reportFailures(): void {
     clearTimeout(reportTimer)
@@ -34,6 +38,22 @@ export function servePort(
   })
   server.on('listening', () => send({ type: 'listening' }))
 
+  function listen(): void {
+    reportFailures()
+    isStarting = !backends.hasHealthy
+    listener.open()
+  }
+
+  function route(replicas: readonly Endpoint[]): void {
+    backends.route(replicas)
+    if (!isStarting || !backends.hasHealthy) return
+    isStarting = false
+    const count = failures.get(NO_HEALTHY_REPLICA)
+    failures.delete(NO_HEALTHY_REPLICA)
+    if (count !== undefined) send({ type: 'tooEarly', count })
+    reportFailures()
+  }
+
   async function close(id: number): Promise<void> {
     await listener.close()
     backends.route([])
@@ -46,12 +66,12 @@ export function servePort(
       case 'create':
         return
       case 'route':
-        return backends.route(message.replicas)
+        return route(message.replicas)
       case 'drain':
         void backends.drain(message.port).then(() => send({ type: 'done', id: message.id }))
         return
       case 'listen':
-        return listener.open()
+        return listen()
       case 'stopListening':
         void listener.stop().then(() => schedule(() => send({ type: 'done', id: message.id })))
         return

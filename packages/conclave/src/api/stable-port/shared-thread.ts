@@ -4,6 +4,11 @@ import { builtModule } from '../../built-module.ts'
 import type { Envelope, FromProxy, ToProxy } from './messages.ts'
 
 const RESPAWN_DELAY_MS = 1_000
+/**
+ * With V8's defaults, garbage is most of the memory that traffic adds. The young generation would grow to 32 MB, and the
+ * old generation to four times its live size. With a limit below 2 GiB, the old generation at most doubles.
+ */
+const RESOURCE_LIMITS = { maxYoungGenerationSizeMb: 12, maxOldGenerationSizeMb: 2_000 }
 
 export interface ThreadUser {
   /** The port must send its whole state, because the thread does not know the port yet. */
@@ -50,7 +55,10 @@ export class SharedThread {
   }
 
   #spawn(): void {
-    const worker = new Worker(builtModule('program/proxy-thread'), { execArgv: [] })
+    const worker = new Worker(builtModule('program/proxy-thread'), {
+      execArgv: [],
+      resourceLimits: RESOURCE_LIMITS,
+    })
     let failure: unknown
     this.#respawn?.cancel()
     this.#worker = worker

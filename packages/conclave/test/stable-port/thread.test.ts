@@ -3,10 +3,9 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { connect, type AddressInfo } from 'node:net'
 import type { Worker } from 'node:worker_threads'
-import { silentLogger } from '@conclave/core'
 import { eventually, freePort } from '@conclave/testing'
 import { expect, onTestFinished, test } from 'vitest'
-import { openStablePort } from '../src/api/stable-port/open-stable-port.ts'
+import { openStablePort } from '../../src/api/stable-port/open-stable-port.ts'
 
 const host = '127.0.0.1'
 
@@ -24,7 +23,7 @@ async function openApp(name: string, wantedPort?: number) {
   await once(replica.listen(0, host), 'listening')
   onTestFinished(() => replica.close().closeAllConnections())
   const port = wantedPort ?? (await freePort())
-  const stablePort = await openStablePort({ port }, silentLogger, () => {})
+  const stablePort = await openStablePort({ port }, { log: () => {} }, () => {})
   onTestFinished(() => stablePort.close())
   const replicaPort = (replica.address() as AddressInfo).port
   stablePort.route([{ host, port: replicaPort }])
@@ -68,4 +67,23 @@ test('stable port - a new thread reopens all ports of a dead thread', async () =
   await threads[0]!.terminate()
   await Promise.all(apps.map(app => app.serves()))
   expect(threads).toHaveLength(2)
+})
+
+test('stable port - warns of a 503 only if it is not part of a successful start', async () => {
+  const { replicaPort } = await openApp('a')
+  const port = await freePort()
+  const lines: unknown[] = []
+  const stablePort = await openStablePort({ port }, { log: (...line) => void lines.push(line) }, () => {})
+  onTestFinished(() => stablePort.close())
+  const status = async (): Promise<number> => (await fetch(`http://${host}:${port}/`)).status
+  expect([await status(), await status()]).toEqual([503, 503])
+  stablePort.route([{ host, port: replicaPort }])
+  stablePort.route([])
+  await stablePort.drain(replicaPort)
+  expect(await status()).toBe(503)
+  await stablePort.close()
+  expect(lines).toEqual([
+    ['info', 'requests got a 503 before the first replica was ready', { count: 2 }],
+    ['warn', 'requests to the port fail', { reason: 'no replica is healthy', count: 1 }],
+  ])
 })

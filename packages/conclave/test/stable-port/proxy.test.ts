@@ -1,76 +1,19 @@
 import { once } from 'node:events'
-import { createServer, type RequestListener, type Server, type ServerResponse } from 'node:http'
-import { connect, type AddressInfo } from 'node:net'
+import { createServer, type RequestListener, type ServerResponse } from 'node:http'
+import { connect } from 'node:net'
 import { text } from 'node:stream/consumers'
 import type { StablePortEvent } from '@conclave/cluster'
-import { eventually, freePort } from '@conclave/testing'
-import { expect, onTestFinished, test } from 'vitest'
-import { acceptFirst } from '../src/api/stable-port/accept-first.ts'
-import { Backends } from '../src/api/stable-port/backends.ts'
-import { Listener } from '../src/api/stable-port/listener.ts'
-import { createProxy } from '../src/api/stable-port/proxy-server.ts'
+import { eventually } from '@conclave/testing'
+import { expect, test } from 'vitest'
+import { acceptFirst } from '../../src/api/stable-port/accept-first.ts'
+import { Backends } from '../../src/api/stable-port/backends.ts'
+import { host, listen, proxyTo, UPGRADE } from './rig.ts'
 
-const host = '127.0.0.1'
-const UPGRADE = 'GET / HTTP/1.1\nHost: a\nConnection: Upgrade\nUpgrade: websocket\n\n'
 const echo: RequestListener = (request, response) =>
   void text(request).then(
     body => response.end(JSON.stringify({ ...request.headers, url: request.url, body })),
     () => {},
   )
-
-async function listen(server: Server): Promise<number> {
-  await once(server.listen(0, host), 'listening')
-  onTestFinished(() => server.close().closeAllConnections())
-  return (server.address() as AddressInfo).port
-}
-
-/** `null` stands for a copy that has died. */
-async function proxyTo(handlers: readonly (RequestListener | null)[], options = {}, idleGraceMs = 20) {
-  const copies = handlers.map(handler => handler && createServer({ maxHeaderSize: 32_768 }, handler))
-  const ports = await Promise.all(copies.map(copy => (copy === null ? freePort() : listen(copy))))
-  const events: StablePortEvent[] = []
-  const { server, backends } = createProxy(
-    options,
-    () => {},
-    event => events.push(event),
-  )
-  backends.route(ports.map(port => ({ host, port })))
-  const port = await freePort()
-  const bindFailures: Error[] = []
-  const listener = new Listener(server, {
-    address: { host, port },
-    onBindFailure: error => bindFailures.push(error),
-    onAcceptFailure: () => {},
-    idleGraceMs,
-  })
-  listener.open()
-  await once(server, 'listening')
-  onTestFinished(() => {
-    server.closeAllConnections()
-    return listener.stop()
-  })
-  const open = (request: string) => {
-    const socket = connect(port, host).on('error', () => {})
-    onTestFinished(() => void socket.destroy())
-    let received = ''
-    socket.on('data', data => (received += String(data))).write(request.replaceAll('\n', '\r\n'))
-    const closed = new Promise<string>(resolve => socket.on('close', () => resolve(received)))
-    return { socket, closed, until: (part: string) => eventually(() => received.includes(part)) }
-  }
-  return {
-    server,
-    listener,
-    port,
-    ports,
-    backends,
-    events,
-    bindFailures,
-    copies,
-    open,
-    ask: (init?: RequestInit) => fetch(`http://${host}:${port}/`, init),
-    drain: () => (backends.route([]), backends.drain(ports[0]!)),
-  }
-}
 
 test('stable port - keeps forwarding headers only from a trusted proxy', async () => {
   const headers = {
@@ -220,24 +163,28 @@ test('stable port - streams a response, and passes its failure on', async () => 
   await expect(reader.read()).rejects.toThrow('terminated')
 })
 
-test('stable port - carries WebSockets and event streams until their copy drains', async () => {
-  const stream: RequestListener = (_, response) =>
-    response.setHeader('content-type', 'text/event-stream').flushHeaders()
-  const { copies, ask, open, drain } = await proxyTo([stream], { maxPendingRequests: 1 })
-  copies[0]!.on('upgrade', (_, socket) => {
-    socket
-      .on('error', () => {})
-      .write('HTTP/1.1 101 OK\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\nhello ')
-    socket.pipe(socket)
-  })
-  const client = open(`${UPGRADE}early `)
-  await client.until('hello early ')
-  client.socket.write('late')
-  await client.until('hello early late')
-  const events = await ask({ headers: { accept: 'text/event-stream' } })
-  await Promise.all([drain(), client.closed])
-  expect(await events.text()).toBe('')
-})
+test(
+  'stable port - carries WebSockets and event streams until their replica drains',
+  { tags: ['ci'] },
+  async () => {
+    const stream: RequestListener = (_, response) =>
+      response.setHeader('content-type', 'text/event-stream').flushHeaders()
+    const { replicas, ask, open, drain } = await proxyTo([stream], { maxPendingRequests: 1 })
+    replicas[0]!.on('upgrade', (_, socket) => {
+      socket
+        .on('error', () => {})
+        .write('HTTP/1.1 101 OK\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n\x01\x0fhello ')
+      socket.pipe(socket)
+    })
+    const client = open(`${UPGRADE}early `)
+    await client.until('hello early ')
+    client.socket.write('end')
+    await client.until('hello early end')
+    const events = await ask({ headers: { accept: 'text/event-stream' } })
+    await Promise.all([drain(), client.closed])
+    expect(await events.text()).toBe('')
+  },
+)
 
 test.each([
   ['GET', '*/*', 'Text/Event-Stream; charset=utf-8', ''],
@@ -373,11 +320,10 @@ function balancer(replicas: number, maxPending = 256) {
   backends.route(Array.from({ length: replicas }, (_, port) => ({ host, port })))
   const send = () => {
     const backend = backends.pick([])!
-    const request = { onDrain() {} }
-    backend.add(request)
+    const entry = backend.add({ onDrain() {} })
     const answer = (status: number): void => {
-      backend.onResponse(request, status)
-      backend.remove(request)
+      backend.onResponse(entry, status)
+      backend.remove(entry)
     }
     return { backend, port: backend.endpoint.port, answer }
   }
