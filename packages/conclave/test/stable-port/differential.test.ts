@@ -4,7 +4,7 @@
 
 import { Agent, request as sendRequest, type IncomingMessage } from 'node:http'
 import type { Writable } from 'node:stream'
-import { setImmediate as nextTurn } from 'node:timers/promises'
+import { onNextTurn } from '@conclave/core'
 import fc from 'fast-check'
 import { expect, onTestFinished, test } from 'vitest'
 import { chunks, cuts, encodeReply, headers, reply, split } from './messages.ts'
@@ -47,7 +47,7 @@ function readBody(message: IncomingMessage): Promise<{ body: string; isComplete:
 async function writeSlowly(stream: Writable, pieces: readonly string[], pause: number): Promise<void> {
   for (const piece of pieces) {
     stream.write(Buffer.from(piece, 'latin1'))
-    for (let turn = 0; turn < pause; turn++) await nextTurn()
+    for (let turn = 0; turn < pause; turn++) await new Promise<void>(onNextTurn)
   }
 }
 
