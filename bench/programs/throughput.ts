@@ -6,8 +6,8 @@ import { runWrk } from './loads.ts'
 
 /** V8 needs several thousand requests to optimize a proxy. */
 const WARM_UP_SECONDS = 4
-/** An idle V8 frees the garbage of its start after some seconds. That would hide what the traffic adds. */
-const SETTLE_SECONDS = 30
+/** An idle V8 frees the garbage of its start after about half a minute. That would hide what the traffic adds. */
+const SETTLE_SECONDS = 60
 
 /** The memory of each front before its first load. */
 const idleMegabytes = new WeakMap<Front, number>()
