@@ -10,7 +10,7 @@ export interface FollowedState<T> {
   isSame(before: T, now: T): boolean
 }
 
-/** The present state and every later one. A slow consumer gets only the newest. Ends with the client or the signal. */
+/** The present state and every later one. A slow consumer gets only the newest. Ends with the client or the signal. @internal */
 export async function* follow<T>(
   zk: ZooKeeper,
   signal: AbortSignal | undefined,

@@ -13,6 +13,9 @@ export const RECIPE_ROOTS = {
 /** Processes report the outages of services below this znode. @internal */
 export const SERVICE_PROBLEMS_ROOT = '/service-problems'
 
+/** Each service with shards has a folder below this znode. @internal */
+export const SERVICE_SHARDS_ROOT = '/service-shards'
+
 /** An absolute path passes through, so that a program keeps its existing znodes. Throws `UsageError`. @internal */
 export function recipePath(kind: keyof typeof RECIPE_ROOTS, name: string): string {
   const invalid = (problem: string): Error =>

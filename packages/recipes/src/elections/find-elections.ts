@@ -12,7 +12,7 @@ const MAX_ZNODES = 500
 const MAX_CHILDREN = 5_000
 /** These trees belong to other features. */
 const SKIPPED =
-  /^\/(?:conclave|conclave-hub|zookeeper|config|config-history|config-rejections|elections|service-problems)$/
+  /^\/(?:conclave|conclave-hub|zookeeper|config|config-history|config-rejections|elections|service-problems|service-shards)$/
 
 /** @internal */
 export interface FoundElections {

@@ -1,5 +1,13 @@
-/** The member that owns each partition. The index is the number of the partition. */
+import { decodeRecord } from '../record-format.ts'
+
+/** The member that owns each partition. The index is the number of the partition. @internal */
 export type Assignment = readonly string[]
+
+/** Format version 1 is a bare list. A newer version is an object that names its version. Throws `NewerFormatError`. @internal */
+export function decodeAssignment(data: Uint8Array | null, path: string): Assignment {
+  const json = decodeRecord(data, path)
+  return Array.isArray(json) ? (json as Assignment) : []
+}
 
 /**
  * Gives each partition to one member. The members' shares differ by at most one. As few partitions as possible change
