@@ -60,4 +60,6 @@ export {
 export { registryWithoutProviders, ServiceRegistry, type ServiceRegistryOptions } from './service-registry.ts'
 export type * from './service/service.ts'
 export { ServiceTable } from './service/service-table.ts'
+export { readShardSummaries, type ShardShare, type ShardSummary } from './shards/read-shards.ts'
+export type * from './shards/shards.ts'
 export { instanceFormatOf, isSpringPayload, type InstanceFormat } from './spring-record.ts'

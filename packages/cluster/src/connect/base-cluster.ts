@@ -1,6 +1,6 @@
 import { closedClusterError, type ZooKeeper } from '@conclave/client'
 import { Lifecycle } from '@conclave/core'
-import { ServiceTable, type Service, type ServiceOptions } from '@conclave/discovery'
+import { ServiceTable, type ServiceOptions, type ShardedService } from '@conclave/discovery'
 import {
   ApplicationElection,
   Config,
@@ -187,7 +187,7 @@ export abstract class BaseCluster<Tasks> {
     return new Config(this.zk, recipePath('configuration', name), options)
   }
 
-  service(name: string, options?: ServiceOptions): Service {
+  service(name: string, options?: ServiceOptions): ShardedService {
     return this.#services.get(name, options)
   }
 

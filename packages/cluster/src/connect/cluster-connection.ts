@@ -1,4 +1,4 @@
-import type { Service, ServiceOptions } from '@conclave/discovery'
+import type { Service, ServiceOptions, ShardedService } from '@conclave/discovery'
 import type {
   Config,
   ConfigOptions,
@@ -54,9 +54,11 @@ export interface ClusterConnection<Tasks = AnyTaskModule> extends Cluster<Tasks>
   ): Config<Value, Input>
   /**
    * The service at `/services/NAME`, whose leader is elected at `/elections/NAME`. Each name has one object, so pass options
-   * in the first call.
+   * in the first call. The type parameter lets a stub of this method return a plain `Service`. Callers leave it out.
    *
    * @example const response = await cluster.service('shop').fetch('/cart')
    */
-  service(name: string, options?: ServiceOptions): Service
+  service<Result extends Service = ShardedService>(name: string): NoInfer<Result>
+  /** The same, with the options of the service's provider and registry. */
+  service<Result extends Service = ShardedService>(name: string, options?: ServiceOptions): NoInfer<Result>
 }

@@ -61,8 +61,8 @@ export function electionOf(serviceName: string): string {
   return RECIPE_ROOTS.election + (serviceName.startsWith('/') ? serviceName : `/${serviceName}`)
 }
 
-export function folderOf(serviceName: string): string {
-  return childPath(SERVICE_PROBLEMS_ROOT, serviceName.replaceAll('%', '%25').replaceAll('/', '%2F'))
+export function folderOf(serviceName: string, root: string = SERVICE_PROBLEMS_ROOT): string {
+  return childPath(root, serviceName.replaceAll('%', '%25').replaceAll('/', '%2F'))
 }
 
 export function serviceOfFolder(folderName: string): string {

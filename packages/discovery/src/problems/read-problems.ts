@@ -1,6 +1,7 @@
 import type { ZooKeeper } from '@conclave/client'
 import { childPath, pathProblem } from '@conclave/protocol'
 import { ifReadable, readElection, SERVICE_PROBLEMS_ROOT } from '@conclave/recipes'
+import { readShardOutages, type ShardOutage } from '../shards/read-shards.ts'
 import {
   decodeProblemRecord,
   electionOf,
@@ -15,36 +16,64 @@ const MAX_SERVICES = 100
 const MAX_RECORDS = 20
 const MAX_PROBLEMS = 100
 const MAX_NAMED_PROCESSES = 3
+const MAX_NAMED_SHARDS = 10
 
 /** An outage of a service, as its replicas and callers report it. @internal */
 export interface ServiceProblem {
   /** The name, or the path of a service outside `/services`. */
   readonly service: string
-  /** `noLeader`: `lead` has rejected, and no candidate is left. `unreachable`: calls cannot connect to a listed address. */
-  readonly kind: 'noLeader' | 'unreachable'
+  /**
+   * `noLeader`: `lead` has rejected, and no candidate is left. `noOwner`: shards fail to load, or no replica serves them.
+   * `unreachable`: calls cannot connect to a listed address.
+   */
+  readonly kind: 'noLeader' | 'noOwner' | 'unreachable'
+  /** How many shards have no owner, and the first ten of them. */
+  readonly shards?: { readonly count: number; readonly first: readonly number[] } | undefined
   /** The `host:port` that is unreachable. */
   readonly address?: string | undefined
-  /** The error of the first process. */
-  readonly error: ErrorIdentity
+  /** The error of the first process. Absent if no replica serves the shards. */
+  readonly error?: ErrorIdentity | undefined
   /** The `host:pid` of up to 20 processes that report it. */
   readonly processes: readonly string[]
 }
 
-/** Lists up to 100 problems, services without a leader first. Takes one read if nobody has reported any. @internal */
+/** Lists up to 100 problems, unreachable addresses last. Takes two reads if nobody has reported any, and no service has shards. @internal */
 export async function readServiceProblems(zk: ZooKeeper, signal?: AbortSignal): Promise<ServiceProblem[]> {
-  const folders = (await childrenOf(zk, SERVICE_PROBLEMS_ROOT, signal)).slice(0, MAX_SERVICES)
-  const problems = (await Promise.all(folders.map(folder => readService(zk, folder, signal)))).flat()
-  const isLeaderless = ({ kind }: ServiceProblem): number => Number(kind === 'noLeader')
-  return problems.sort((a, b) => isLeaderless(b) - isLeaderless(a)).slice(0, MAX_PROBLEMS)
+  const [folders, outages] = await Promise.all([
+    childrenOf(zk, SERVICE_PROBLEMS_ROOT, signal),
+    readShardOutages(zk, signal),
+  ])
+  const reported = await Promise.all(
+    folders.slice(0, MAX_SERVICES).map(folder => readService(zk, folder, signal)),
+  )
+  const isMinor = ({ kind }: ServiceProblem): number => Number(kind === 'unreachable')
+  return [...reported.flat(), ...outages.map(problemOf)]
+    .sort((a, b) => isMinor(a) - isMinor(b))
+    .slice(0, MAX_PROBLEMS)
 }
 
 /** Returns one sentence without its full stop, such as `10.0.0.2:80 is unreachable from web-1:4711 (ETIMEDOUT)`. @internal */
-export function describeServiceProblem({ kind, address, error, processes }: ServiceProblem): string {
+export function describeServiceProblem({ kind, address, shards, error, processes }: ServiceProblem): string {
+  if (error === undefined) return 'no shard has an owner, because no replica serves shards'
   const named = processes.slice(0, MAX_NAMED_PROCESSES).join(', ')
   const who = processes.length > MAX_NAMED_PROCESSES ? `${named} and others` : named
   if (kind === 'unreachable') return `${address} is unreachable from ${who} (${error.code ?? error.name})`
-  const code = error.code === undefined ? '' : ` ${error.code}`
-  return `no replica leads, because lead() has rejected in ${who} (${error.name}${code})`
+  const where = `${who} (${error.name}${error.code === undefined ? '' : ` ${error.code}`})`
+  if (shards === undefined) return `no replica leads, because lead() has rejected in ${where}`
+  const { count, first } = shards
+  if (count === 1) return `shard ${first[0]} has no owner, because it fails to load in ${where}`
+  const others = count > first.length ? ` and ${count - first.length} more` : ''
+  return `shards ${first.join(', ')}${others} have no owner, because they fail to load in ${where}`
+}
+
+function problemOf({ service, shards, failures = [] }: ShardOutage): ServiceProblem {
+  return {
+    service,
+    kind: 'noOwner',
+    shards: { count: shards.length, first: shards.slice(0, MAX_NAMED_SHARDS) },
+    error: failures[0]?.error,
+    processes: [...new Set(failures.map(({ process }) => process))],
+  }
 }
 
 async function readService(

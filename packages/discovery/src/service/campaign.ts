@@ -1,7 +1,8 @@
 import type { ZooKeeper } from '@conclave/client'
-import { codeOf, deferred, onHandOverNotice, orAborted, reportToAgent } from '@conclave/core'
+import { deferred, onHandOverNotice, orAborted, reportToAgent } from '@conclave/core'
 import { ApplicationElection, LeaderElection, type Leadership } from '@conclave/recipes'
 import type { Address } from '../provider/service-request.ts'
+import { nameOf } from './candidacy.ts'
 import { handOver } from './handover.ts'
 import { decodeAddress, encodeAddress, encodeCandidate } from './leader-address.ts'
 import type { OwnReadiness } from './own-readiness.ts'
@@ -163,12 +164,4 @@ export class Campaign {
       return candidates.findLast(hasAddress)?.path
     return undefined
   }
-}
-
-/** Leaves out the message, which may contain a secret. */
-function nameOf(error: unknown): string {
-  const [name, code] = [(error as Error | undefined)?.name, codeOf(error)].map(word =>
-    typeof word === 'string' && /^[\w.-]{1,60}$/.test(word) ? word : undefined,
-  )
-  return `${name ?? 'an error'}${code === undefined ? '' : ` (${code})`}`
 }

@@ -25,6 +25,11 @@ import { requestContextOf } from '../provider/service-provider.ts'
 import { ServiceRequest } from '../provider/service-request.ts'
 import type { Registration } from '../registration.ts'
 import { PROVIDER_OPTIONS, ServiceRegistry } from '../service-registry.ts'
+import { checkKey } from '../shards/shard-key.ts'
+import { ShardOwner } from '../shards/shard-owner.ts'
+import { shardPathsOf, type ShardPaths } from '../shards/shard-records.ts'
+import { ShardRoute } from '../shards/shard-route.ts'
+import type { ShardedService, ShardLease, Shards } from '../shards/shards.ts'
 import { DrainingServer } from './draining-server.ts'
 import { explainShutdown } from './explain-shutdown.ts'
 import { LeaderRoute } from './leader-route.ts'
@@ -32,7 +37,6 @@ import { OwnReadiness } from './own-readiness.ts'
 import { addressOfServer } from './server-address.ts'
 import { ServiceLeader } from './service-leader.ts'
 import type {
-  Service,
   ServiceFetchInit,
   ServiceLeadOptions,
   ServiceOptions,
@@ -60,8 +64,8 @@ const REGISTER_OPTIONS: OptionNames<ServiceRegisterOptions> = {
   timeoutMs: true,
 }
 
-/** See `Service`. Each part starts at its first use, and ends with the client. */
-export class ConnectedService implements Service {
+/** See `ShardedService`. Each part starts at its first use, and ends with the client. */
+export class ConnectedService implements ShardedService {
   readonly name: string
   readonly #zk: ZooKeeper
   readonly #options: Omit<ServiceOptions, 'format'>
@@ -69,6 +73,9 @@ export class ConnectedService implements Service {
   readonly #leader: ServiceLeader
   readonly #route: LeaderRoute
   readonly #problems: ProblemReporter
+  readonly #shardPaths: ShardPaths
+  readonly #shardRoute: ShardRoute
+  #shards: { readonly isServing: boolean } | undefined
   #provider: Promise<RequestContext> | undefined
 
   constructor(zk: ZooKeeper, path: string, options: ServiceOptions = {}) {
@@ -84,6 +91,8 @@ export class ConnectedService implements Service {
     this.#registry = new ServiceRegistry(zk, basePath, { format })
     this.#leader = new ServiceLeader(zk, { election, instances: path }, this.name)
     this.#route = new LeaderRoute(zk, election, this.name)
+    this.#shardPaths = shardPathsOf(serviceNameOf(path))
+    this.#shardRoute = new ShardRoute(zk, this.#shardPaths, this.name)
     this.#problems = new ProblemReporter(zk, path)
   }
 
@@ -96,6 +105,10 @@ export class ConnectedService implements Service {
     if (this.#leader.isCampaigning)
       throw new UsageError(
         `stop lead with its signal before you register again, because the election of ${this.name} has the present address`,
+      )
+    if (this.#shards?.isServing)
+      throw new UsageError(
+        `stop serve with its signal before you register again, because the shards of ${this.name} have the present address`,
       )
     const draining = DrainingServer.of(this.#zk, server)
     const address = await addressOfServer(this.#zk, server, description)
@@ -126,6 +139,30 @@ export class ConnectedService implements Service {
         throw this.#leader.candidacy === undefined ? error : explainShutdown(this.#zk, request, error)
       })
     })
+  }
+
+  fetchOwner(key: string, path: string, init?: ServiceFetchInit): Promise<Response> {
+    return this.#send(path, init, request => {
+      checkKey('fetchOwner', key)
+      refuseStream('fetchOwner', request)
+      return this.#shardRoute.fetch(key, request)
+    })
+  }
+
+  shards<State>(count: number, load: (lease: ShardLease) => State | PromiseLike<State>): Shards<State> {
+    if (this.#shards !== undefined)
+      throw new UsageError(
+        `the service ${this.name} already has shards: call shards once, and share its result`,
+      )
+    const shards = new ShardOwner(this.#zk, {
+      paths: this.#shardPaths,
+      serviceName: this.name,
+      count,
+      load,
+      candidacy: () => this.#leader.candidacy,
+    })
+    this.#shards = shards
+    return shards
   }
 
   async lead(

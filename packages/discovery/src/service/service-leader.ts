@@ -1,21 +1,14 @@
 import { shutdownOf, type ZooKeeper } from '@conclave/client'
-import { ClosedError, orAborted, sleep, UsageError, type Timer } from '@conclave/core'
+import { UsageError, type Timer } from '@conclave/core'
 import type { Leadership } from '@conclave/recipes'
-import { NotLeaderError, ServiceUnavailableError } from '../errors.ts'
-import type { Address } from '../provider/service-request.ts'
+import { NotLeaderError } from '../errors.ts'
 import { Campaign } from './campaign.ts'
+import { mayStart, resignAtShutdown, untilRequestsDrained, type Candidacy } from './candidacy.ts'
 import { serveUntilHandover } from './handover.ts'
 import { senderOf } from './leader-address.ts'
-import type { OwnReadiness } from './own-readiness.ts'
 import type { ServicePaths } from './ready-candidates.ts'
 import type { ServiceLeadOptions } from './service.ts'
 import type { Term, Work } from './term.ts'
-
-interface Candidacy {
-  readonly address: Address
-  readonly noticeMs: number
-  readonly readiness: OwnReadiness
-}
 
 /**
  * Campaigns for a service, and admits requests while it leads. It resigns in the first step of a shutdown, while its port is
@@ -54,8 +47,7 @@ export class ServiceLeader {
     const shutdown = shutdownOf(this.#zk)
     const { clock } = shutdown.settings
     const { signal, preferReady = false, drainTimeoutMs = shutdown.settings.drainTimeoutMs } = options
-    if (signal?.aborted === true || shutdown.endsProcess) return
-    if (shutdown.hasBegun('leave')) throw new ClosedError(`the connection of the service ${this.#name}`)
+    if (!mayStart(this.#zk, this.#name, signal)) return
     if (this.#isCampaigning) throw new UsageError(`this connection is already a candidate for ${this.#name}`)
     // The election's own stop would abort the signal of the admitted requests, so it comes only after them.
     const resign = new AbortController()
@@ -86,12 +78,9 @@ export class ServiceLeader {
     }
     const campaign = { address, readiness: preferReady ? readiness : undefined, drainTimeoutMs, serve }
     const leading = new Campaign(this.#zk, this.#path, campaign).run(resign.signal)
-    const forget = shutdown.add('leave', async () => {
+    const forget = resignAtShutdown(this.#zk, leading, noticeMs, () => {
       stop('closed')
-      const cancelLimit = this.#elected === undefined ? undefined : shutdown.limitStreams?.()
-      await leading.catch(() => {})
-      cancelLimit?.()
-      if (draining !== undefined) await sleep(clock, noticeMs)
+      return draining !== undefined
     })
     const onAbort = (): void => stop('released')
     signal?.addEventListener('abort', onAbort)
@@ -106,9 +95,7 @@ export class ServiceLeader {
       forget()
       signal?.removeEventListener('abort', onAbort)
     }
-    // The code after `await lead()` may close what the last requests and tasks still need.
-    if (shutdown.hasBegun('leave') && !shutdown.hasBegun('handOver'))
-      await orAborted(new Promise<void>(resolve => shutdown.add('handOver', resolve)), signal).catch(() => {})
+    await untilRequestsDrained(this.#zk, signal)
   }
 
   /** See `Service.asLeader`. */
@@ -117,16 +104,7 @@ export class ServiceLeader {
     const term = this.#term
     if (term?.isAdmitting !== true)
       throw new NotLeaderError(this.#name, this.candidacy && senderOf(this.#path, this.candidacy.address))
-    try {
-      return await term.track(() => work(term.leadership))
-    } catch (cause) {
-      if (!(cause instanceof NotLeaderError)) throw cause
-      // This request has started, so its caller must not repeat it.
-      throw new ServiceUnavailableError(`a nested asLeader has failed: ${cause.message}`, {
-        outcome: 'unknown',
-        cause,
-      })
-    }
+    return term.track(() => work(term.leadership))
   }
 
   async #serveTerm(term: Term, work: Work): Promise<void> {

@@ -1,22 +1,23 @@
 import { shutdownOf, type ZooKeeper } from '@conclave/client'
 import { deferred, orAborted } from '@conclave/core'
-import { LeaseEndedError, type Leadership } from '@conclave/recipes'
+import { LeaseEndedError, type Leadership, type Lease } from '@conclave/recipes'
+import { NotLeaderError, ServiceUnavailableError } from '../errors.ts'
 
-export type Work = (leadership: Leadership) => unknown
+export type Work<L extends Lease = Leadership> = (leadership: L) => unknown
 
-/** The time in which a service's leader runs its work and admits requests. */
-export class Term {
-  readonly leadership: Leadership
+/** The time in which a service's leader, or the owner of a shard, runs its work and admits requests. */
+export class Term<L extends Lease = Leadership> {
+  readonly leadership: L
   readonly #zk: ZooKeeper
-  readonly #election: string
+  readonly #path: string
   /** Aborts when the term admits no more requests. */
   readonly #ending = new AbortController()
   readonly #requests = new Set<Promise<unknown>>()
   readonly #finished = deferred()
 
-  constructor(zk: ZooKeeper, election: string, leadership: Leadership) {
+  constructor(zk: ZooKeeper, path: string, leadership: L) {
     this.#zk = zk
-    this.#election = election
+    this.#path = path
     this.leadership = leadership
   }
 
@@ -25,7 +26,7 @@ export class Term {
   }
 
   /** Resolves when the term has ended, and its work and requests have finished. Rejects if the work fails before the end. */
-  async serve(work: Work): Promise<void> {
+  async serve(work: Work<L>): Promise<void> {
     const { leadership } = this
     const { signal } = this.#ending
     const ended = new Promise(resolve => signal.addEventListener('abort', resolve))
@@ -51,6 +52,13 @@ export class Term {
     this.#requests.add(finished.promise)
     try {
       return await request()
+    } catch (cause) {
+      if (!(cause instanceof NotLeaderError)) throw cause
+      // This request has started, so its caller must not repeat it.
+      throw new ServiceUnavailableError(`a nested asLeader or asOwner has failed: ${cause.message}`, {
+        outcome: 'unknown',
+        cause,
+      })
     } finally {
       this.#requests.delete(finished.promise)
       finished.resolve()
@@ -59,7 +67,7 @@ export class Term {
 
   /** Declines new requests, and aborts the signal of the work. The admitted requests keep their leadership. */
   end(reason: 'closed' | 'released'): void {
-    this.#ending.abort(new LeaseEndedError(`the leadership of ${this.#election}`, reason))
+    this.#ending.abort(new LeaseEndedError(`the leadership of ${this.#path}`, reason))
   }
 
   /** Ends the term. Resolves when it has finished, or after `timeoutMs`. */
@@ -75,6 +83,6 @@ export class Term {
   }
 
   #warn(message: string): void {
-    shutdownOf(this.#zk).warn(message, { path: this.#election })
+    shutdownOf(this.#zk).warn(message, { path: this.#path })
   }
 }

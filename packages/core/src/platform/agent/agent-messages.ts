@@ -37,6 +37,24 @@ export interface CandidateReport {
   readonly address: string
 }
 
+/** The replica serves the shards of a service, and obeys `handOver` for their path. @internal */
+export interface ShardsReport {
+  readonly type: 'shards'
+  readonly path: string
+  readonly serviceName: string
+  /** Identifies the replica to the other replicas. */
+  readonly member: string
+  /** The version of the assignment that the other fields describe. */
+  readonly version: number
+  /** How many shards the replica should own. */
+  readonly assigned: number
+  /** Whether one of these shards has neither loaded nor failed yet, or any shard still waits for its assignment. */
+  readonly isLoading: boolean
+  readonly areAllFailing: boolean
+  /** Set once a shard has failed here whose previous load had worked. It has the error's name and code, but not its message. */
+  readonly failure?: string | undefined
+}
+
 /** What a replica tells its agent, over its link or over the IPC channel of a module. @internal */
 export type ReplicaReport =
   /** The agent closes this session when the process dies. The node sends this message again for each new session. */
@@ -64,6 +82,9 @@ export type ReplicaReport =
   /** The candidacy has ended. `error` has the name and the code of a rejection, but not its message, which may be secret. */
   | { readonly type: 'resigned'; readonly election: string; readonly error?: string | undefined }
   | { readonly type: 'handOverFailed'; readonly election: string }
+  | ShardsReport
+  /** `serve` has ended. `error` is like that of `resigned`. */
+  | { readonly type: 'shardsEnded'; readonly path: string; readonly error?: string | undefined }
   /** The program expects its event loop to be blocked for up to this time. */
   | { readonly type: 'mayBlock'; readonly forMs: number }
   /** The sender's event loop is running. Sent every `ALIVE_MS`. */
@@ -90,7 +111,12 @@ export interface AgentVerdict {
   readonly checkIntervalMs?: number | undefined
 }
 
-/** Asks a leader to queue again with a priority, and to hand over to the candidate with the address `to`. @internal */
+/**
+ * Asks a leader to queue again with a priority, and to hand over to the candidate with the address `to`. With the path of a
+ * service's shards as `election`, it asks an owner to pass its shards to the member `to`.
+ *
+ * @internal
+ */
 export interface HandOverNotice {
   readonly type: 'handOver'
   readonly election: string

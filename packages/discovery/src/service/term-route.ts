@@ -1,0 +1,157 @@
+import type { ZooKeeper } from '@conclave/client'
+import { agentVerdict, awaitAgentVerdict, Backoff, deferred, orAborted, TimeoutError } from '@conclave/core'
+import { ServiceUnavailableError } from '../errors.ts'
+import { reasonOf } from '../fetch-failure.ts'
+import { failureOf } from '../provider/service-fetch.ts'
+import type { Address, ServiceRequest } from '../provider/service-request.ts'
+import { isDeclinedBy } from './leader-address.ts'
+import { ProbeGate, RETRY_DELAYS } from './probe-gate.ts'
+
+/** Marks the refusal of an owner that cannot load its shard. Such a refusal may last. */
+export const NOT_LOADED_HEADER = 'conclave-not-loaded'
+
+/** The leader of a service, or the owner of a shard. */
+export interface Holder {
+  /** Only the leader of a foreign election lacks an address. */
+  readonly address: Address | undefined
+  /** Whether an idempotent request should stop waiting for this holder's response. */
+  readonly isReplaced: () => boolean
+}
+
+/** What a route leads to. The texts go into errors. */
+export interface Destination {
+  /** The election, or the lock of the shard. */
+  readonly path: string
+  readonly serviceName: string
+  /** Such as `the leader of shop`. */
+  readonly title: string
+  /** Such as `its leader`. */
+  readonly holder: string
+  readonly whenVacant: string
+  readonly whenDeclined: string
+}
+
+type AttemptResult =
+  | { readonly response: Response }
+  | { readonly response?: undefined; readonly obstacle: string; readonly wasDelivered: boolean }
+
+/** Sends requests to whoever holds one leadership or one shard, and waits while nobody does. */
+export class TermRoute {
+  readonly #zk: ZooKeeper
+  readonly #to: Destination
+  readonly #waiters = new Set<() => void>()
+  #holder: Holder | undefined
+  /** Each holder has its own, so a change of holder releases all waiting calls at once. */
+  #gate: ProbeGate
+  #failure: { readonly error: unknown } | undefined
+
+  constructor(zk: ZooKeeper, to: Destination) {
+    this.#zk = zk
+    this.#to = to
+    this.#gate = new ProbeGate(zk.platform)
+    void awaitAgentVerdict()
+  }
+
+  setHolder(holder: Holder | undefined): void {
+    this.#holder = holder
+    this.#gate.open()
+    this.#gate = new ProbeGate(this.#zk.platform)
+    for (const wake of this.#waiters) wake()
+  }
+
+  /** Rejects the waiting calls, and all later ones. */
+  fail(error: unknown): void {
+    this.#failure = { error }
+    this.setHolder(undefined)
+  }
+
+  async fetch(request: ServiceRequest): Promise<Response> {
+    this.#shedIfCrowded()
+    const { signal } = request
+    const backoff = new Backoff(this.#zk.platform.random, RETRY_DELAYS)
+    const silence = (): string => `${this.#to.holder} has not answered`
+    let obstacle = (): string => ''
+    try {
+      while (this.#failure === undefined) {
+        signal?.throwIfAborted()
+        const [holder, gate] = [this.#holder, this.#gate]
+        if (holder === undefined) {
+          obstacle = () => this.#explain(this.#to.whenVacant)
+          await this.#untilChanged(undefined, signal)
+          continue
+        }
+        obstacle = () => this.#explain(gate.obstacle ?? silence())
+        const turn = gate.pass(signal)
+        if (turn !== undefined) await turn
+        if (this.#holder !== holder) continue
+        const { round } = gate
+        obstacle = () => (gate.obstacle === undefined ? silence() : this.#explain(gate.obstacle))
+        const result = await this.#attempt(request, holder)
+        if (result.response !== undefined) {
+          gate.onAnswered(round)
+          return result.response
+        }
+        if (this.#holder !== holder) continue
+        obstacle = () => this.#explain(result.obstacle)
+        // A connection that breaks may be the fault of this request, so the other calls continue.
+        if (result.wasDelivered) await this.#untilChanged(backoff.nextDelayMs(), signal)
+        else gate.onTurnedAway(round, result.obstacle)
+      }
+      throw this.#failure.error
+    } catch (error) {
+      if (error instanceof TimeoutError && obstacle() !== '') error.message += `; ${obstacle()}`
+      throw error
+    }
+  }
+
+  get #notLoaded(): string {
+    return `${this.#to.holder} cannot load it`
+  }
+
+  /** Calls may wait for long without a server, or for a corrupt shard. They must not fill the stable port, which also serves other routes. */
+  #shedIfCrowded(): void {
+    if (agentVerdict()?.isCrowded !== true) return
+    if (this.#zk.state === 'connected' && this.#gate.obstacle !== this.#notLoaded) return
+    throw new ServiceUnavailableError(
+      `the request to ${this.#to.title} was not sent: ${this.#explain(this.#notLoaded)}, and this replica has too many pending requests`,
+      { outcome: 'not-applied' },
+    )
+  }
+
+  #explain(obstacle: string): string {
+    return this.#zk.state === 'connected' ? obstacle : 'no coordination server can be reached'
+  }
+
+  async #attempt(request: ServiceRequest, { address, isReplaced }: Holder): Promise<AttemptResult> {
+    const to = this.#to
+    if (address === undefined)
+      throw new ServiceUnavailableError(
+        `the leader of ${to.path} has no address: it must campaign with the lead method of the service ${to.serviceName}`,
+        { outcome: request.deliveries === 0 ? 'not-applied' : 'unknown' },
+      )
+    const attempt = await request.send(address, isReplaced)
+    const { response, error, wasSent } = attempt
+    if (response === undefined) {
+      request.signal?.throwIfAborted()
+      if (!request.mayRepeat || attempt.fault === 'address')
+        throw failureOf(to.title, attempt, request.deliveries > 0)
+      return { obstacle: `${to.holder} cannot be reached: ${reasonOf(error)}`, wasDelivered: wasSent }
+    }
+    if (!isDeclinedBy(response, to.path, address) || !request.onDeclined(response)) return { response }
+    response.body?.cancel().catch(() => {})
+    const obstacle = response.headers.has(NOT_LOADED_HEADER) ? this.#notLoaded : to.whenDeclined
+    return { obstacle, wasDelivered: false }
+  }
+
+  async #untilChanged(maxMs: number | undefined, signal: AbortSignal | undefined): Promise<void> {
+    const { promise, resolve } = deferred()
+    const timer = maxMs === undefined ? undefined : this.#zk.platform.clock.setTimer(maxMs, resolve)
+    this.#waiters.add(resolve)
+    try {
+      await orAborted(promise, signal)
+    } finally {
+      timer?.cancel()
+      this.#waiters.delete(resolve)
+    }
+  }
+}

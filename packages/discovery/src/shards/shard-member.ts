@@ -1,0 +1,105 @@
+import type { ZooKeeper } from '@conclave/client'
+import { agentVerdict, onHandOverNotice, processName, type Timer } from '@conclave/core'
+import { childPath } from '@conclave/protocol'
+import { PersistentNode } from '@conclave/recipes'
+import type { Candidacy } from '../service/candidacy.ts'
+import { SETTLE_MS } from './assignment-machine.ts'
+import { encodeMember, type MemberStatus, type ShardPaths } from './shard-records.ts'
+
+export interface ShardMemberOptions {
+  readonly name: string
+  readonly candidacy: Candidacy
+  /** Runs before each creation of the znode, because the servers may have lost their data. */
+  readonly prepare: () => Promise<void>
+  readonly onRefused: (error: Error) => void
+}
+
+/** Publishes the address and the health of a replica that serves shards. */
+export class ShardMember {
+  readonly #zk: ZooKeeper
+  readonly #paths: ShardPaths
+  readonly #candidacy: Candidacy
+  readonly #node: PersistentNode
+  #offs: readonly (() => void)[] = []
+  /** Set while the replica is ready. */
+  #settling: Timer | undefined
+  #isSettled = false
+  #isLeaving = false
+  #successor: string | undefined
+
+  constructor(zk: ZooKeeper, paths: ShardPaths, { name, candidacy, prepare, onRefused }: ShardMemberOptions) {
+    this.#zk = zk
+    this.#paths = paths
+    this.#candidacy = candidacy
+    this.#node = new PersistentNode(zk, childPath(paths.members, name), { ensureParent: prepare })
+    this.#node.on('refused', onRefused)
+  }
+
+  async start(signal: AbortSignal): Promise<void> {
+    this.#offs = [
+      this.#candidacy.readiness.onChange(() => this.#publish()),
+      onHandOverNotice(({ election, to }) => {
+        if (election === this.#paths.folder) this.#successor = to
+        this.#publish()
+      }),
+      // A host that was cut off may be cut off again, so it must settle anew.
+      this.#zk.on('state', ({ state }) => {
+        if (state === 'lost') this.#unsettle()
+        this.#publish()
+      }),
+    ]
+    this.#publish()
+    await this.#node.start({ signal })
+  }
+
+  /** Asks the writer to move all shards away. The znode stays, so that callers keep waiting for the admitted requests. */
+  leave(): void {
+    this.#isLeaving = true
+    this.#publish()
+  }
+
+  async close(): Promise<void> {
+    for (const off of this.#offs) off()
+    this.#unsettle()
+    // After a refusal, the end of the session removes the znode.
+    await this.#node.close().catch(() => {})
+  }
+
+  get #health(): Pick<MemberStatus, 'state' | 'intervalMs'> {
+    if (this.#isLeaving) return { state: 'leaving' }
+    const agentState = agentVerdict()?.state
+    if (agentState === 'draining') return { state: 'draining' }
+    const readiness = this.#candidacy.readiness.current
+    if (readiness.state === 'recovering') return { state: 'unready' }
+    // A replica that starts beside its predecessor is about to go on trial.
+    return readiness.state === 'ready' && agentState === 'starting' ? { state: 'trial' } : readiness
+  }
+
+  #publish(): void {
+    const health = this.#health
+    if (health.state !== 'ready') this.#unsettle()
+    else if (this.#zk.state === 'connected') this.#settling ??= this.#settleLater()
+    const data = encodeMember({
+      process: processName(),
+      address: this.#candidacy.address,
+      ...health,
+      isSettled: this.#isSettled || undefined,
+      successor: this.#successor,
+    })
+    if (data !== this.#node.data) this.#node.setData(data).catch(() => {})
+  }
+
+  #settleLater(): Timer {
+    const settle = (): void => {
+      this.#isSettled = true
+      this.#publish()
+    }
+    return this.#zk.platform.clock.setTimer(SETTLE_MS, settle, { unref: true })
+  }
+
+  #unsettle(): void {
+    this.#settling?.cancel()
+    this.#settling = undefined
+    this.#isSettled = false
+  }
+}

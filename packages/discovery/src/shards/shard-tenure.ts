@@ -1,0 +1,156 @@
+import { NodeExistsError, shutdownOf, type ZooKeeper } from '@conclave/client'
+import { awaitAgentVerdict, codeOf, messageOf, orAborted, reportToAgent, UsageError } from '@conclave/core'
+import { PartitionMember, uniqueMemberName } from '@conclave/recipes'
+import { nameOf, type Candidacy } from '../service/candidacy.ts'
+import { ShardMapReader, type ShardMap } from './shard-map.ts'
+import { ShardMember } from './shard-member.ts'
+import { decodeSettings, encodeSettings } from './shard-records.ts'
+import { ShardSlot, type SlotContext } from './shard-slot.ts'
+import { writeAssignments } from './write-assignment.ts'
+
+export interface TenureOptions<State> extends Pick<SlotContext<State>, 'zk' | 'paths' | 'load'> {
+  readonly serviceName: string
+  readonly count: number
+  readonly candidacy: Candidacy
+  readonly drainTimeoutMs: number
+}
+
+/** One call of `Shards.serve`. It follows the assignment, keeps a slot for each own shard, and tells the agent how they load. */
+export class ShardTenure<State> {
+  readonly slots = new Map<number, ShardSlot<State>>()
+  readonly #options: TenureOptions<State>
+  readonly #name: string
+  readonly #member: ShardMember
+  readonly #locks: PartitionMember
+  readonly #slotContext: SlotContext<State>
+  readonly #stopping = new AbortController()
+  #map: { readonly version: number; readonly isComplete: boolean } = { version: -1, isComplete: false }
+  /** The first shard that has newly failed to load. */
+  #loadFailure: string | undefined
+  #failure: { readonly error: unknown } | undefined
+  #lastReport = ''
+  #lastRefusal: string | undefined
+
+  constructor(options: TenureOptions<State>) {
+    const { zk, paths, load, candidacy, drainTimeoutMs } = options
+    const name = uniqueMemberName(zk)
+    const onRefused = (error: Error): void => this.#onRefused(error)
+    this.#options = options
+    this.#name = name
+    this.#member = new ShardMember(zk, paths, { name, candidacy, onRefused, prepare: () => this.#prepare() })
+    this.#locks = new PartitionMember(zk, paths.folder, {
+      name,
+      drainTimeoutMs,
+      onRefused,
+      work: owned => this.slots.get(owned.partition)?.own(owned),
+    })
+    this.#slotContext = {
+      zk,
+      paths,
+      load,
+      onChange: () => this.#report(),
+      onNewFailure: (shard, error) => {
+        this.#loadFailure ??= `the load of shard ${shard} has thrown ${nameOf(error)}`
+      },
+    }
+  }
+
+  /** Resolves after `stop` or the end of the connection, once the admitted requests have finished. */
+  async run(): Promise<void> {
+    const { zk, paths, count } = this.#options
+    const { signal } = this.#stopping
+    this.#report()
+    try {
+      await orAborted(awaitAgentVerdict(), signal)
+      await this.#member.start(signal)
+      this.#locks.whileWriter(writer => writeAssignments(zk, paths, count, writer))
+      for await (const map of new ShardMapReader(zk, paths).follow(signal)) this.#obey(map)
+    } catch (error) {
+      if (!signal.aborted && zk.state !== 'closed') this.#failure = { error }
+    }
+    this.stop()
+    await this.#locks.close()
+    await this.#member.close()
+    reportToAgent({
+      type: 'shardsEnded',
+      path: paths.folder,
+      error: this.#failure && nameOf(this.#failure.error),
+    })
+    if (this.#failure !== undefined) throw this.#failure.error
+  }
+
+  stop(): void {
+    this.#stopping.abort()
+    this.#member.leave()
+    for (const slot of this.slots.values()) slot.onMoved()
+    this.slots.clear()
+    void this.#locks.close()
+  }
+
+  /** Stores the count, unless the service already has one. */
+  async #prepare(): Promise<void> {
+    const { zk, paths, count } = this.#options
+    await zk.ensurePath(paths.folder)
+    await zk.create(paths.settings, encodeSettings(count)).catch((error: unknown) => {
+      if (!(error instanceof NodeExistsError)) throw error
+    })
+    this.#checkCount(decodeSettings((await zk.getData(paths.settings)).data, paths.settings))
+    await zk.ensurePath(paths.members)
+  }
+
+  #checkCount(stored: number): void {
+    const { serviceName, count } = this.#options
+    if (stored !== count)
+      throw new UsageError(
+        `the service ${serviceName} has ${stored} shards, not ${count}: the count is permanent, so pass ${stored} or use another service name`,
+      )
+  }
+
+  #obey(map: ShardMap): void {
+    if (this.#stopping.signal.aborted) return
+    if (map.count === undefined) this.#prepare().catch((error: Error) => this.#onRefused(error))
+    else this.#checkCount(map.count)
+    const owners = map.owners.slice(0, this.#options.count)
+    const moved = [...this.slots].filter(([shard]) => owners[shard] !== this.#name)
+    for (const [shard] of moved) this.slots.delete(shard)
+    owners.forEach((owner, shard) => {
+      if (owner === this.#name && !this.slots.has(shard))
+        this.slots.set(shard, new ShardSlot(this.#slotContext, shard))
+    })
+    this.#map = { version: map.version, isComplete: map.isComplete }
+    for (const [, slot] of moved) slot.onMoved()
+    this.#locks.obey(owners)
+    this.#report()
+  }
+
+  /** The refused request is retried, so each kind of refusal is logged once in a row. */
+  #onRefused(error: Error): void {
+    const { zk, paths } = this.#options
+    if (codeOf(error) === this.#lastRefusal || this.#stopping.signal.aborted) return
+    this.#lastRefusal = codeOf(error)
+    shutdownOf(zk).warn('the server refuses a request about shards', {
+      path: paths.folder,
+      reason: messageOf(error),
+    })
+  }
+
+  #report(): void {
+    if (this.#stopping.signal.aborted) return
+    const { paths, serviceName } = this.#options
+    const slots = [...this.slots.values()]
+    const report = {
+      type: 'shards',
+      path: paths.folder,
+      serviceName,
+      member: this.#name,
+      version: this.#map.version,
+      assigned: slots.length,
+      isLoading: !this.#map.isComplete || slots.some(({ isLoading }) => isLoading),
+      areAllFailing: slots.every(({ isFailing }) => isFailing),
+      failure: this.#loadFailure,
+    } as const
+    const text = JSON.stringify(report)
+    if (text !== this.#lastReport) reportToAgent(report)
+    this.#lastReport = text
+  }
+}

@@ -1,0 +1,72 @@
+// A shard is a small leadership. `ShardOwner` is the side of a replica, and `ShardRoute` is the side of a caller. They use the `Term`
+// and the `TermRoute` of a service's leader, and the locks of a `Partitioner`. Each replica publishes its state as a `ShardMember`.
+// One replica at a time runs the `AssignmentMachine` on these states, and writes the list of owners that all others follow.
+
+import type { Lease } from '@conclave/recipes'
+import type { Service, ServiceFetchInit } from '../service/service.ts'
+
+/** The right to one shard. Its `fencingToken` grows with each owner of that shard. */
+export interface ShardLease extends Lease {
+  /** The number of the shard, from 0. */
+  readonly shard: number
+}
+
+/** A shard that this process owns and has loaded. */
+export interface OwnedShard<State> extends ShardLease {
+  /** What the load function has returned for this shard. */
+  readonly state: State
+}
+
+/** The options of `Shards.serve`. */
+export interface ShardServeOptions {
+  /** Stops serving. The shards move to other replicas, as in a graceful shutdown. */
+  readonly signal?: AbortSignal | undefined
+  /**
+   * How long a moving shard waits for its functions, in milliseconds. A function that takes longer overlaps the next owner.
+   * Default: the connection's `drainTimeoutMs`.
+   */
+  readonly drainTimeoutMs?: number | undefined
+}
+
+/** The shards of a service, as one of its replicas sees them. */
+export interface Shards<State> {
+  /** The number of shards. */
+  readonly count: number
+  /** Returns the CRC-32 of the key's UTF-8, modulo `count`. Throws `UsageError`. */
+  shardOf(key: string): number
+  /**
+   * Lets the registered instance own shards. Resolves when the connection has drained, or `options.signal` aborts. Rejects with
+   * `UsageError` if the service has another count. A shard that fails to load does not end this call.
+   */
+  serve(options?: ShardServeOptions): Promise<void>
+  /**
+   * Calls the function if this process owns the key's shard, once that shard has loaded. Otherwise it rejects with `NotLeaderError`.
+   * The shard does not move until the function has returned, for at most `drainTimeoutMs`. Calls for one key may run concurrently.
+   * A frozen process can resume the function after the shard has moved, so pass `fencingToken` to your storage.
+   * Put the whole request handler inside one call, because `fetchOwner` repeats the request after that error.
+   */
+  asOwner<Result>(key: string, work: (owned: OwnedShard<State>) => Result | Promise<Result>): Promise<Result>
+}
+
+/**
+ * What `cluster.service` returns: a `Service` whose replicas can also divide keys among themselves.
+ *
+ * @example
+ * const rooms = cluster.service('rooms')
+ * const shards = rooms.shards(64, ({ shard, fencingToken }) => loadRooms(shard, fencingToken))
+ * await rooms.register(server)
+ * await shards.serve()
+ */
+export interface ShardedService extends Service {
+  /**
+   * Divides all keys into `count` shards, from 1 to 1,024. The count is permanent. Call this once, and then `serve` on the result.
+   * `load` runs whenever this replica gets a shard, and is retried if it throws. Its signal aborts when the shard starts to move.
+   * Sends no request. Throws `UsageError`.
+   */
+  shards<State>(count: number, load: (lease: ShardLease) => State | PromiseLike<State>): Shards<State>
+  /**
+   * Sends a request to the owner of the key's shard, and waits while that shard moves. It has the retries and errors of
+   * `fetchLeader`. The caller need not register, or know the count.
+   */
+  fetchOwner(key: string, path: string, init?: ServiceFetchInit): Promise<Response>
+}
