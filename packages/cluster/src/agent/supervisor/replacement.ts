@@ -6,6 +6,7 @@ import type { Release } from './release.ts'
 import { Stage } from './readiness.ts'
 import type { ReplicaMachine } from './replica-machine.ts'
 import type { LaunchOptions, ReplicaTable } from './replica-table.ts'
+import { ShardTrial } from './shard-trial.ts'
 
 /** The supervisor applies each of these to the table before the replacement continues. */
 export type ReplacementEffect =
@@ -43,6 +44,7 @@ type Phase =
       /** Set once the successor has been fit. */
       endsAtMs?: number | undefined
       leaderTrial?: LeaderTrial | undefined
+      shardTrial?: ShardTrial | undefined
     }
   | { readonly name: 'retiring'; readonly surplus: ReplicaMachine }
 
@@ -54,7 +56,7 @@ export class Replacement {
   next: ReplicaMachine | undefined
   /** Set as soon as the successor has failed. It may still be shutting down. */
   failure: string | undefined
-  /** Why the successor had no leader trial. */
+  /** Why the successor had no leader trial, or no shard trial. */
   warning: string | undefined
   wakeAtMs: number | undefined
   readonly #table: ReplicaTable
@@ -166,9 +168,9 @@ export class Replacement {
     // A repair serves no purpose once the old replica has recovered or ended.
     if (this.#isRepair && !this.#old.isUp) return this.abort()
     if (this.#plan.cause === 'check' && this.#old.state === 'ready') return this.abort()
-    if (next.ending !== undefined) return this.#fail(failureOf(next) ?? 'it was stopped')
+    if (next.ending !== undefined) return this.#fail(failureOf(next, this.#plan.cause) ?? 'it was stopped')
     // A node joins before its own checks pass.
-    const failure = trial.endsAtMs === undefined ? undefined : failureOf(next)
+    const failure = trial.endsAtMs === undefined ? undefined : failureOf(next, this.#plan.cause)
     if (failure !== undefined) return this.#fail(failure)
     // A short leadership must not pass unseen, so the leader trial sees every change.
     const handOvers = trial.leaderTrial?.advance(nowMs) ?? []
@@ -186,7 +188,7 @@ export class Replacement {
       this.wakeAtMs = trial.endsAtMs
       return undefined
     }
-    if (next.isInstalled) return this.#finish()
+    if (next.isInstalled) return this.#tryShards(trial, present, nowMs)
     if (
       trial.leaderTrial === undefined &&
       this.#plan.cause === 'restart' &&
@@ -206,6 +208,25 @@ export class Replacement {
     // The old leader stays, because the handover may well work once the servers are back.
     if (this.warning !== undefined && !this.#table.hasServers)
       return this.#fail('no server could be reached for its trial as leader')
+    return this.#tryShards(trial, present, nowMs)
+  }
+
+  /** The last part of a trial. `present` has the place, so without an overlap it is the successor itself. */
+  #tryShards(
+    trial: Extract<Phase, { name: 'trial' }>,
+    present: ReplicaMachine,
+    nowMs: number,
+  ): readonly ReplacementEffect[] | undefined {
+    const { next } = trial
+    const isRestart = this.#plan.cause === 'restart'
+    trial.shardTrial ??= new ShardTrial(this.#table, { old: present, next, isRestart }, nowMs)
+    const handOvers = trial.shardTrial.advance(nowMs)
+    const { wakeAtMs, failure, warning } = trial.shardTrial
+    this.wakeAtMs = wakeAtMs
+    if (wakeAtMs !== undefined) return handOvers.length > 0 ? handOvers : undefined
+    if (failure !== undefined) return this.#fail(failure)
+    this.warning ??= warning
+    if (next.isInstalled) return this.#finish()
     return [{ type: 'promote', replica: next }, ...this.#retire(present, this.#plan.problem)]
   }
 
@@ -248,8 +269,12 @@ export class Replacement {
   }
 }
 
-/** Returns why a successor that was fit counts as failed. A single failed check is no failure. */
-export function failureOf(replica: ReplicaMachine): string | undefined {
+/** Returns why a successor that was fit counts as failed. A single failed check is no failure. A corrupt shard must not stop a rollback or a repair. */
+export function failureOf(
+  replica: ReplicaMachine,
+  cause: ReplacementPlan['cause'] = 'restart',
+): string | undefined {
   const { ending, isFailing, problem, reports } = replica
+  if (cause === 'restart' && reports.shardFailure !== undefined) return reports.shardFailure
   return reports.leadFailure ?? (ending !== undefined || isFailing ? problem : reports.nodeProblem)
 }

@@ -175,7 +175,7 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
         this.isInstalled = true
         return
       case 'handingOver':
-        this.#hasHandedOver = true
+        this.#hasHandedOver ||= !this.reports.shards.some(({ path }) => path === event.election)
         this.reports.failedHandOvers.delete(event.election)
         return
       case 'forgiven':

@@ -1,4 +1,4 @@
-import type { CandidateReport, InstanceReport, ReplicaReport } from '@conclave/core'
+import type { CandidateReport, InstanceReport, ReplicaReport, ShardsReport } from '@conclave/core'
 
 /** Identifies one thread of a replica. */
 export type Sender = unknown
@@ -14,9 +14,10 @@ interface Thread {
   readonly elections: Set<string>
   readonly candidacies: Map<string, CandidateReport>
   readonly instances: Map<string, InstanceReport>
+  readonly shards: Map<string, ShardsReport>
 }
 
-/** What the threads of a replica have said about their nodes, elections and service instances. */
+/** What the threads of a replica have said about their nodes, elections, service instances and shards. */
 export class ReplicaReports {
   /** Set once the replica is a member of a cluster. */
   member: Extract<ReplicaReport, { type: 'role' }> | undefined
@@ -26,6 +27,8 @@ export class ReplicaReports {
   nodeProblem: string | undefined
   /** Set once the `lead` of a service has rejected. */
   leadFailure: string | undefined
+  /** Set once a shard has newly failed to load, or `serve` has rejected. */
+  shardFailure: string | undefined
   /** The elections that the replica was asked to hand over, but could not. */
   readonly failedHandOvers = new Set<string>()
   /** The thread whose node speaks for the replica. */
@@ -39,6 +42,10 @@ export class ReplicaReports {
 
   get instances(): readonly InstanceReport[] {
     return [...this.#threads.values()].flatMap(({ instances }) => [...instances.values()])
+  }
+
+  get shards(): readonly ShardsReport[] {
+    return [...this.#threads.values()].flatMap(({ shards }) => [...shards.values()])
   }
 
   /** Whether a node has begun to join a cluster. It may be a member already. */
@@ -86,6 +93,14 @@ export class ReplicaReports {
       case 'handOverFailed':
         this.failedHandOvers.add(report.election)
         return
+      case 'shards':
+        this.#threadOf(sender).shards.set(report.path, report)
+        this.shardFailure ??= report.failure && `in the service ${report.serviceName}, ${report.failure}`
+        return
+      case 'shardsEnded':
+        this.#threadOf(sender).shards.delete(report.path)
+        this.shardFailure ??= report.error && `its serve of ${report.path} has rejected with ${report.error}`
+        return
       case 'instance':
         if (report.state === 'left') this.#threadOf(sender).instances.delete(report.path)
         else this.#threadOf(sender).instances.set(report.path, report)
@@ -104,6 +119,7 @@ export class ReplicaReports {
       elections: new Set(),
       candidacies: new Map(),
       instances: new Map(),
+      shards: new Map(),
     }
     this.#threads.set(sender, thread)
     return thread
