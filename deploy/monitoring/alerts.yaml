@@ -38,6 +38,14 @@ groups:
           summary: The service {{ $labels.service }} of {{ $labels.job }} has no leader.
           runbook_url: docs/guides/alerts.md#conclaveserviceleaderless
 
+      - alert: ConclaveShardsOwnerless
+        expr: max by (job, service) (conclave_service_shards_ownerless) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Shards of the service {{ $labels.service }} of {{ $labels.job }} have no owner.
+          runbook_url: docs/guides/alerts.md#conclaveshardsownerless
+
       - alert: ConclaveServiceUnreachable
         expr: max by (job, service, address) (conclave_service_unreachable) > 0
         for: 1m

@@ -52,6 +52,22 @@ tests:
               runbook_url: docs/guides/alerts.md#conclaveserviceleaderless
       - { eval_time: 4m, alertname: ConclaveServiceLeaderless }
 
+  - name: a shard has no owner, and gets one again
+    interval: 1m
+    input_series:
+      - series: 'conclave_service_shards_ownerless{job="shop", instance="a", service="cart"}'
+        values: 0 1x2 0
+    alert_rule_test:
+      - { eval_time: 1m, alertname: ConclaveShardsOwnerless }
+      - eval_time: 2m
+        alertname: ConclaveShardsOwnerless
+        exp_alerts:
+          - exp_labels: { severity: critical, job: shop, service: cart }
+            exp_annotations:
+              summary: Shards of the service cart of shop have no owner.
+              runbook_url: docs/guides/alerts.md#conclaveshardsownerless
+      - { eval_time: 4m, alertname: ConclaveShardsOwnerless }
+
   - name: a replica is unreachable, and answers again
     interval: 1m
     input_series:

@@ -42,6 +42,7 @@ export type { Schedule } from './contract/schedules.ts'
 export type { Server, Servers, ServerSession, ServerSessions } from './contract/servers.ts'
 export type { Trouble, TroubleKind } from './contract/troubles.ts'
 export type { Instance, Service, Services } from './contract/services.ts'
+export type { ServiceShards } from './contract/shards.ts'
 export type {
   ClusterView,
   Failover,

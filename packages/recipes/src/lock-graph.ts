@@ -5,6 +5,7 @@ import { isCandidate, isInternalElection } from './election-rule.ts'
 import { readElections, type ElectionState } from './elections/read-election.ts'
 import { inOrder } from './queue/contenders.ts'
 import { isReader } from './read-write-lock.ts'
+import { SERVICE_SHARDS_ROOT } from './recipe-path.ts'
 import { holderPath, isTtlLock, readHolder, waitersAmong } from './ttl-locks/lock-znodes.ts'
 import { limited, limitsOf, WAIT_OPTIONS, type WaitOptions } from './wait.ts'
 
@@ -101,13 +102,18 @@ export async function lockGraph(
   )
 }
 
-/** Like `lockGraph`, and lists the elections that the same walk passes. @internal */
+/** Like `lockGraph`, and lists the elections that the same walk passes. Only a search of their own tree shows the locks of shards. @internal */
 export async function locksAndElections(
   zk: ZooKeeper,
   root: string,
 ): Promise<LockGraph & { readonly elections: readonly ElectionState[] }> {
   const paths: string[] = []
-  const graph = await readGraph(zk, root, {}, path => paths.push(path))
+  const graph = await readGraph(
+    zk,
+    root,
+    { skip: path => path === SERVICE_SHARDS_ROOT && path !== root },
+    path => paths.push(path),
+  )
   return { ...graph, elections: await readElections(zk, paths) }
 }
 

@@ -73,6 +73,7 @@ export {
   type ServerSessions,
   type Service,
   type Services,
+  type ServiceShards,
   type StepDetails,
   type SweptDeadLetters,
   type TaskCount,

@@ -2,7 +2,11 @@ import type { ClusterView, Trouble } from '@conclave/gateway'
 import { count } from '../frame/format.ts'
 import { nameInSentence } from './stop-questions.ts'
 
-const SERVICE_TROUBLES: readonly Trouble['kind'][] = ['serviceLeaderless', 'serviceUnreachable']
+const SERVICE_TROUBLES: readonly Trouble['kind'][] = [
+  'serviceLeaderless',
+  'shardsOwnerless',
+  'serviceUnreachable',
+]
 
 /** Returns the headline while one of the user's programs or services does not serve. */
 export function alarmOf({

@@ -9,6 +9,7 @@ import { ConfigTable } from './config-table.tsx'
 import { isResting, isUp, withGone, type ShownService } from './gone-instances.ts'
 import { LockList } from './lock-list.tsx'
 import { ServiceTable } from './service-table.tsx'
+import { ShardTables } from './shard-tables.tsx'
 
 /** What programs coordinate through the cluster's servers: services, locks and configuration. */
 export function ServicesAndLocks(): JSX.Element {
@@ -41,6 +42,7 @@ export function ServicesAndLocks(): JSX.Element {
           {services.result !== undefined && (
             <ServiceTable total={services.result.total} services={shown} onWritten={onWritten} />
           )}
+          <ShardTables />
           {configs.result !== undefined && <ConfigTable {...configs.result} onWritten={onWritten} />}
         </div>
         <div>

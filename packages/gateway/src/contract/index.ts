@@ -3,6 +3,7 @@ export { Configs, ConfigVersion } from './config.ts'
 export { Election } from './elections.ts'
 export { Fleet } from './fleet.ts'
 export { Program } from './programs.ts'
+export { ServiceShards } from './shards.ts'
 export { EventDetails, JobDetails, OutcomeDetails } from './jobs.ts'
 export {
   AddedTask,

@@ -1,5 +1,6 @@
 import { readBackupTime, type Cluster } from '@conclave/cluster'
 import type { Clock } from '@conclave/core'
+import { readShardSummaries } from '@conclave/discovery'
 import type { ClusterMonitor } from '../cluster-monitor.ts'
 import { withoutStepNames } from '../http/figure-views.ts'
 import { HttpError } from '../http/problem.ts'
@@ -8,7 +9,7 @@ import { mayReadData } from '../http/scopes.ts'
 import { clusterMetrics } from '../metrics/cluster-metrics.ts'
 import { formatMetrics } from '../metrics/exposition.ts'
 import { queueMetrics } from '../metrics/queue-metrics.ts'
-import { serviceMetrics } from '../metrics/service-metrics.ts'
+import { serviceMetrics, shardMetrics } from '../metrics/service-metrics.ts'
 import { backupMetric, certificateMetric, type Certificates } from '../metrics/upkeep-metrics.ts'
 import { Shared } from '../servers/shared.ts'
 
@@ -25,6 +26,9 @@ export function healthRoutes(
   const queues = new Shared(clock, () => cluster.queues.list({ timeoutMs: QUEUES_MS }).catch(() => undefined))
   const backup = new Shared(clock, () =>
     readBackupTime(zk, monitor.view.cluster, AbortSignal.timeout(QUEUES_MS)).catch(() => undefined),
+  )
+  const shards = new Shared(clock, () =>
+    readShardSummaries(zk, AbortSignal.timeout(QUEUES_MS)).catch(() => undefined),
   )
   return [
     route({
@@ -47,14 +51,16 @@ export function healthRoutes(
       summary: 'Read the figures in the format of Prometheus',
       returns: 'text/plain',
       async handle({ grant }) {
-        const [stats, backupMs] = await Promise.all([
+        const [stats, backupMs, sharded] = await Promise.all([
           queues.get(),
           backup.get(),
+          zk.state === 'connected' ? shards.get() : undefined,
           monitor.serviceProblems.refresh(),
         ])
         const metrics = [
           ...clusterMetrics(monitor.view, monitor.figures),
           ...serviceMetrics(monitor.serviceProblems.result),
+          ...shardMetrics(sharded),
           ...queueMetrics(stats),
           backupMetric(backupMs, clock.wallMs()),
           certificateMetric(certificates),

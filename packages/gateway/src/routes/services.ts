@@ -1,6 +1,8 @@
 import type { ZooKeeper } from '@conclave/client'
-import { ServiceRegistry } from '@conclave/discovery'
+import { readShardSummaries, ServiceRegistry } from '@conclave/discovery'
+import { z } from 'zod'
 import { InstancePath, NewStatus, RegistryQuery, Services, ServicesQuery } from '../contract/services.ts'
+import { ServiceShards } from '../contract/shards.ts'
 import { HttpError } from '../http/problem.ts'
 import { route, type Route } from '../http/route.ts'
 
@@ -28,6 +30,13 @@ export function serviceRoutes(zk: ZooKeeper): readonly Route[] {
           services: await Promise.all(page.map(name => readService(registry, name))),
         }
       },
+    }),
+    route({
+      method: 'GET',
+      path: '/shards',
+      summary: 'List up to 100 services with shards, and how many shards each replica owns',
+      result: z.object({ services: z.array(ServiceShards) }),
+      handle: async () => ({ services: await readShardSummaries(zk) }),
     }),
     route({
       method: 'PUT',

@@ -5,7 +5,7 @@ import { NODE_FINDERS, noLeader } from './node-troubles.ts'
 import { programFailing } from './program-troubles.ts'
 import { deadLetters, queueFull, queueStalled, queuesUnserved } from './queue-troubles.ts'
 import { outage, serverDown } from './server-troubles.ts'
-import { serviceLeaderless, serviceUnreachable } from './service-troubles.ts'
+import { serviceLeaderless, serviceUnreachable, shardsOwnerless } from './service-troubles.ts'
 import { STORE_FINDERS } from './store-troubles.ts'
 import { deadlock, jobStalled, tasksFailed } from './work-troubles.ts'
 
@@ -14,6 +14,7 @@ const FINDERS: readonly Finder[] = [
   noLeader,
   programFailing,
   serviceLeaderless,
+  shardsOwnerless,
   serviceUnreachable,
   serverDown,
   noSpareHub,

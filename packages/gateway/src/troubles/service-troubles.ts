@@ -17,6 +17,20 @@ export const serviceLeaderless: Finder = facts => {
   }
 }
 
+export const shardsOwnerless: Finder = facts => {
+  const cases = casesOf(facts, 'noOwner')
+  if (cases.length === 0) return undefined
+  const count = cases.reduce((sum, { shards }) => sum + (shards?.count ?? 0), 0)
+  return {
+    kind: 'shardsOwnerless',
+    severity: 'critical',
+    title: `${count === 1 ? 'A shard' : `${count} shards`} of ${servicesOf(cases)} ${count === 1 ? 'has' : 'have'} no owner`,
+    detail: detailOf(cases),
+    count,
+    view: 'services',
+  }
+}
+
 export const serviceUnreachable: Finder = facts => {
   const cases = casesOf(facts, 'unreachable')
   if (cases.length === 0) return undefined

@@ -25,7 +25,11 @@ function findingOf(problem: ServiceProblem): Finding {
   }
 }
 
-function adviceFor({ address }: ServiceProblem): string {
+function adviceFor({ kind, address, error }: ServiceProblem): string {
+  if (error === undefined)
+    return "Start a replica that calls serve() on its shards. If the service is retired, delete its folder below /service-shards with 'conclave zk'."
+  if (kind === 'noOwner')
+    return "Read the error in that process's log, and repair the shard's data or the code. The replica retries by itself."
   if (address === undefined)
     return "Read the error in that process's log, fix its cause, and restart the replicas. A program that catches this error must call lead() again, or exit."
   if (LOOPBACK.test(address))

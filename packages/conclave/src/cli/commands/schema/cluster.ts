@@ -188,13 +188,24 @@ export const Status = z.object({
     .describe('The node to which each partition is assigned, from partition 0 on.'),
   elections,
   hasMoreElections: z.boolean().describe('Whether there are more than 100. `conclave locks` lists all.'),
+  shards: z
+    .array(contract.ServiceShards)
+    .optional()
+    .describe('Up to 100 services with shards. Absent if there are none.'),
   serviceProblems: z
     .array(
       z.object({
         service: z.string().describe('The name, or the path of a service outside `/services`.'),
-        kind: z.string().describe('`noLeader` or `unreachable`. Later releases may add kinds.'),
+        kind: z.string().describe('`noLeader`, `noOwner` or `unreachable`. Later releases may add kinds.'),
         address: z.string().optional().describe('The `host:port` that is unreachable.'),
-        error: z.object({ name: z.string(), code: z.string().optional() }),
+        shards: z
+          .object({ count: Count, first: z.array(Count) })
+          .optional()
+          .describe('How many shards have no owner, and the first ten of them.'),
+        error: z
+          .object({ name: z.string(), code: z.string().optional() })
+          .optional()
+          .describe('Absent if no replica serves the shards.'),
         processes: z.array(z.string()).describe('The `host:pid` of up to 20 processes that report it.'),
         message: z.string().describe('The problem, for people.'),
       }),

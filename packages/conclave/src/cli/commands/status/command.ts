@@ -9,6 +9,7 @@ import type {
   StoreHealth,
 } from '@conclave/cluster'
 import { formatEndpoint } from '@conclave/core'
+import type { ShardSummary } from '@conclave/discovery'
 import { Command } from 'commander'
 import { addConnectionOptions } from '../../input/connection-options.ts'
 import { LineWriter } from '../../terminal/line-writer.ts'
@@ -30,6 +31,7 @@ import { describeStore } from './describe-store.ts'
 import { describeElections, hasOnlyServices, listElections, type ListedElections } from './elections.ts'
 import { describeReleases, releasesOf, type Release } from './releases.ts'
 import { describeServiceProblems, listServiceProblems, type DescribedProblem } from './service-problems.ts'
+import { describeShards, listShards } from './shards.ts'
 import { describeSingleCopies, singleCopiesOf } from './single-copies.ts'
 import { describeMixedCode } from '../../terminal/describe-code.ts'
 import { describePrograms, ownProgramsOf } from '../../terminal/describe-programs.ts'
@@ -53,6 +55,7 @@ interface LiveStatus extends ClusterStatus, ListedElections {
   readonly queues: readonly QueueStats[] | null
   readonly store: StoreHealth | undefined
   readonly singleCopies?: readonly SingleCopies[] | undefined
+  readonly shards?: readonly ShardSummary[] | undefined
   readonly serviceProblems?: readonly DescribedProblem[] | undefined
 }
 
@@ -71,16 +74,18 @@ async function status(options: StatusOptions, command: Command): Promise<void> {
   const needsNoCluster = namesCluster ? undefined : hasOnlyServices
   await withCluster({ ...options, needsNoCluster }, command, async (cluster, signal) => {
     // A frozen leader makes both wait.
-    const [live, queues, elections, serviceProblems] = await Promise.all([
+    const [live, queues, elections, serviceProblems, shards] = await Promise.all([
       LiveNodes.observe(cluster, signal),
       queuesIfServed(cluster, signal),
       listElections(cluster.zk, signal),
       listServiceProblems(cluster.zk, signal),
+      listShards(cluster.zk, signal),
     ])
     await using _ = live
     const now = {
       ...(await statusOf(live, queues)),
       ...elections,
+      ...(shards.length > 0 && { shards }),
       ...(serviceProblems.length > 0 && { serviceProblems }),
       singleCopies: await singleCopiesOf(cluster, live),
     }
@@ -152,6 +157,7 @@ function describe(status: LiveStatus, isLeaderReached: boolean): Shown {
       ? []
       : [`partitions ${partitions.length}`, ...describePartitions(partitions)]),
     ...describeElections(status),
+    ...describeShards(status.shards),
     ...describeServiceProblems(status.serviceProblems),
     `jobs     ${jobs.length}`,
     ...jobs.flatMap(job => [

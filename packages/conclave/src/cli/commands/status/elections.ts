@@ -3,6 +3,7 @@ import type { ElectionState } from '@conclave/recipes'
 import { describeElection } from '../../terminal/describe-election.ts'
 import { shown, type Shown } from '../../terminal/shown.ts'
 import { listServiceProblems } from './service-problems.ts'
+import { listShards } from './shards.ts'
 
 export interface ListedElections {
   readonly elections?: readonly ElectionState[]
@@ -19,7 +20,8 @@ export async function listElections(zk: ZooKeeper, signal?: AbortSignal): Promis
 export async function hasOnlyServices(zk: ZooKeeper): Promise<boolean> {
   const { clusterNames } = await import('@conclave/cluster')
   if ((await clusterNames(zk)).length > 0) return false
-  return (await listElections(zk)).elections.length > 0 || (await listServiceProblems(zk)).length > 0
+  if ((await listElections(zk)).elections.length > 0 || (await listShards(zk)).length > 0) return true
+  return (await listServiceProblems(zk)).length > 0
 }
 
 export function describeElections({ elections = [], hasMoreElections }: ListedElections): readonly Shown[] {
