@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import { EmbeddedServerProcess, eventually, freePort } from '@conclave/testing'
 import { askServer, connectCluster, nodePlatform } from 'conclave'
 import { afterAll, beforeAll, expect, test, type TestContext } from 'vitest'
+import { startPostgres } from '../../bench/support/postgres.ts'
 import { root } from '../docs/examples.ts'
-import { startPostgres } from './postgres.ts'
 import { Project } from './project.ts'
 
 /** A framework needs this long to compile a route on a busy machine. */
