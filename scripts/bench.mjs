@@ -24,6 +24,7 @@ const PROGRAMS = {
   registry: 'registry/main',
   search: 'search/cost',
   server: 'server/main',
+  shards: 'shards/main',
   startup: 'search/startup',
   steps: 'steps/main',
 }
@@ -56,6 +57,7 @@ if (Object.hasOwn(PEERS, name)) PEERS[name].forEach(run)
 else {
   run([process.execPath, 'scripts/ensure.mjs'])
   const needs = WITH_APACHE_ZOOKEEPER.includes(name) ? ['apache-zookeeper', 'curator-and-kazoo'] : []
+  if (name === 'shards') needs.push('pg', 'postgres')
   await provideNeeds(needs.filter(need => missingNeedsOf([need]).length === 0))
   run([process.execPath, `bench/dist/${PROGRAMS[name]}.js`, ...args])
 }
