@@ -1,4 +1,5 @@
 import { readdirSync } from 'node:fs'
+import { createServer } from 'node:http'
 import { join } from 'node:path'
 import { DurableRegistry, ServiceCatalog } from '@conclave/discovery'
 import { TtlLocks } from '@conclave/recipes'
@@ -331,6 +332,17 @@ test(
     await page.getByRole('button', { name: 'Take out web-9' }).waitFor()
   },
 )
+
+test('services & locks - the shards of each replica, and a shard without an owner', options, async () => {
+  await using cluster = await connectCluster({ connect: engine(), logger: { log: () => {} } })
+  const rooms = cluster.service('rooms')
+  await rooms.register(createServer().listen(0, '127.0.0.1'), { noticeMs: 0 })
+  void rooms.shards(64, ({ shard }) => shard === 5 && Promise.reject(new Error('corrupt'))).serve()
+  await page.keyboard.press('4')
+  const section = page.getByRole('region', { name: 'Shards of rooms' })
+  await section.getByText('1 without an owner').waitFor()
+  await section.getByRole('row', { name: 'ready 63' }).waitFor()
+})
 
 test('configuration - it can be edited and rolled back, and must be JSON', options, async () => {
   await storeLimits(zk)

@@ -89,6 +89,7 @@ test('types - say in which form a value arrives, and list the names for a misspe
     pathOf('../support/received-types.ts'),
     pathOf('../support/step-types.ts'),
     pathOf('../support/queue-types.ts'),
+    pathOf('../support/service-types.ts'),
     pathOf('../support/definition-types.ts'),
   ]
   const errors = spawnSync(process.execPath, args, { encoding: 'utf8' }).stdout.trim().split('\n')

@@ -1,0 +1,102 @@
+// @module-tag ci
+
+import { renameSync, symlinkSync } from 'node:fs'
+import { readShardSummaries } from '@conclave/discovery'
+import { eventually } from '@conclave/testing'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { useScenes } from './scene.ts'
+
+const open = useScenes()
+const COUNT = 8
+/** One key of each shard. */
+const KEYS = [...'01234567']
+
+/** Writes a line to `loads` for each load. Shard 3 is corrupt while the file `corrupt` exists. */
+const rooms = (version: string, load = ''): string => `
+import { appendFileSync, existsSync } from 'node:fs'
+import { createServer } from 'node:http'
+import { connectCluster } from 'conclave'
+const rooms = (await connectCluster({ closeOnSignal: true })).service(process.env.CONCLAVE_CLUSTER)
+const shards = rooms.shards(${COUNT}, ({ shard }) => {
+  if (shard === 3 && existsSync(new URL('../corrupt', import.meta.url))) throw new RangeError('corrupt')
+  ${load}
+  appendFileSync(new URL('../loads', import.meta.url), '${version} ' + shard + '\\n')
+  return '${version}'
+})
+const server = createServer((request, response) =>
+  shards.asOwner(request.url.slice(1), ({ state }) => state).then(
+    body => response.end(body),
+    error => response.writeHead(error.statusCode, error.headers).end(),
+  ),
+)
+await rooms.register(server.listen(process.env.PORT, '127.0.0.1'), { noticeMs: 200 })
+await shards.serve()`
+
+async function start(flags: string, files: Record<string, string> = {}) {
+  const scene = await open({
+    'v1/app.mjs': rooms('one'),
+    'v2/app.mjs': rooms('two'),
+    'bad/app.mjs': rooms(
+      'bad',
+      "if (shard === 5) throw Object.assign(new Error('secret'), { code: 'BOOM' })",
+    ),
+    ...files,
+  })
+  vi.stubEnv('XDG_DATA_HOME', scene.path('data'))
+  onTestFinished(() => void vi.unstubAllEnvs())
+  const link = (release: string): void => {
+    symlinkSync(scene.path(release), scene.path('next'))
+    renameSync(scene.path('next'), scene.path('current'))
+  }
+  const summary = async () =>
+    (await readShardSummaries(scene.cluster.zk)).find(({ service }) => service === scene.name)
+  const ask = async (key: string) =>
+    (await scene.cluster.service(scene.name).fetchOwner(key, `/${key}`, { method: 'POST' })).text()
+  link('v1')
+  scene.conclave(`up --name web -n 2 ${flags} -- node app.mjs`, { cwd: 'current' })
+  await scene.untilUp(2)
+  await eventually(async () =>
+    expect((await summary())!.replicas.map(({ shards }) => shards >= 3)).toEqual([true, true]),
+  )
+  return {
+    ...scene,
+    summary,
+    versions: async () => [...new Set(await Promise.all(KEYS.map(ask)))],
+    async deploy(release: string) {
+      link(release)
+      const command = scene.conclave('restart --name web --trial 0')
+      return { code: (await command.ended).code, text: command.stderr }
+    },
+  }
+}
+
+test('shards - a restart moves each shard once, and a release that cannot load one is rolled back', async () => {
+  const { deploy, versions, lines } = await start('--rollback')
+  let isOver = false
+  const calling = (async () => {
+    while (!isOver) for (const version of await versions()) expect(version).toMatch(/^(one|two|bad)$/)
+  })()
+  expect(await deploy('v2')).toMatchObject({ code: 0 })
+  expect(lines('loads').filter(line => line.startsWith('two'))).toHaveLength(COUNT)
+  const { code, text } = await deploy('bad')
+  expect([code, text]).toEqual([
+    1,
+    expect.stringMatching(/the load of shard 5 has thrown Error \(BOOM\)\. Now 2 replicas run v2 /),
+  ])
+  isOver = true
+  await calling
+  expect(await versions()).toEqual(['two'])
+})
+
+test('shards - a shard that is already corrupt does not stop a restart', async () => {
+  const { deploy, summary, lines } = await start('--rollback', { corrupt: '' })
+  await eventually(async () => (await summary())!.ownerless === 1)
+  expect(await deploy('v2')).toMatchObject({ code: 0 })
+  expect(lines('loads').filter(line => line.startsWith('two'))).toHaveLength(COUNT - 1)
+})
+
+test('shards - without an overlap, a release that cannot load them is rolled back too', async () => {
+  const { deploy, versions } = await start('--rollback --no-overlap')
+  expect(await deploy('bad')).toMatchObject({ code: 1, text: expect.stringContaining('shard 5') })
+  expect(await versions()).toEqual(['one'])
+})

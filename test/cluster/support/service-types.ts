@@ -1,0 +1,42 @@
+// The compiler checks this file. Nothing runs it.
+
+import type { ClusterConnection } from '@conclave/cluster'
+import type { Service, ShardedService } from '@conclave/discovery'
+import { expectTypeOf } from 'vitest'
+
+declare const cluster: ClusterConnection
+const unused = (): never => {
+  throw new Error('a stub')
+}
+
+/** It has exactly the members of 0.7.0. */
+const stub: Service = {
+  name: 'shop',
+  register: unused,
+  fetch: unused,
+  fetchAll: unused,
+  fetchLeader: unused,
+  lead: unused,
+  asLeader: unused,
+}
+export const connection: ClusterConnection = {
+  ...cluster,
+  service: (name, options) => ({ ...stub, name: name + String(options?.format) }),
+}
+export class Connection implements Pick<ClusterConnection, 'service'> {
+  service(): Service {
+    return stub
+  }
+}
+export const mocked: ReturnType<ClusterConnection['service']> = stub
+export const services: Service[] = ['a', 'b'].map(name => cluster.service(name, { format: 'spring' }))
+
+const rooms = cluster.service('rooms')
+expectTypeOf(rooms).toEqualTypeOf<ShardedService>()
+const shards = rooms.shards(64, async ({ shard }) => new Map([['room', shard]]))
+expectTypeOf(shards.asOwner('room', ({ state }) => state)).toEqualTypeOf<Promise<Map<string, number>>>()
+expectTypeOf(shards.asOwner('room', async ({ fencingToken }) => fencingToken)).toEqualTypeOf<
+  Promise<bigint>
+>()
+// @ts-expect-error -- a key is a string
+void rooms.fetchOwner(42, '/')
