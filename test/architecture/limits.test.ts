@@ -89,6 +89,9 @@ const ROWS: Readonly<Record<string, readonly Source[]>> = {
   'keys examined to count usable slots': ['cluster/queues/admin/usable-slots MAX_COUNTED_KEYS'],
   '`scale` target': ['cluster/operations/fleet/fleet-control MAX_NODES'],
 
+  'shards per service': ['discovery/shards/shard-key MAX_SHARDS'],
+  'time to load a shard': ['discovery/shards/shard-slot SLOW_LOAD_MS'],
+
   'input or result size on the servers': [INLINE, SEGMENT],
   "the servers' copies of large values, on a single host without a store": [
     'cluster/storage/values/server-copies MAX_SERVER_COPY_BYTES',

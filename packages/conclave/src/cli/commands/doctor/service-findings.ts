@@ -27,7 +27,7 @@ function findingOf(problem: ServiceProblem): Finding {
 
 function adviceFor({ kind, address, error }: ServiceProblem): string {
   if (error === undefined)
-    return "Start a replica that calls serve() on its shards. If the service is retired, delete its folder below /service-shards with 'conclave zk'."
+    return "Start a replica that calls serve() on its shards. If the service is retired, run 'conclave zk deleteall /service-shards/NAME'."
   if (kind === 'noOwner')
     return "Read the error in that process's log, and repair the shard's data or the code. The replica retries by itself."
   if (address === undefined)
