@@ -54,11 +54,14 @@ export interface ClusterConnection<Tasks = AnyTaskModule> extends Cluster<Tasks>
   ): Config<Value, Input>
   /**
    * The service at `/services/NAME`, whose leader is elected at `/elections/NAME`. Each name has one object, so pass options
-   * in the first call. The type parameter lets a stub of this method return a plain `Service`. Callers leave it out.
+   * in the first call.
    *
    * @example const response = await cluster.service('shop').fetch('/cart')
    */
-  service<Result extends Service = ShardedService>(name: string): NoInfer<Result>
-  /** The same, with the options of the service's provider and registry. */
   service<Result extends Service = ShardedService>(name: string, options?: ServiceOptions): NoInfer<Result>
+  /** No call uses this overload. With it and the type parameter, a stub of this method may return a plain `Service`. */
+  service<Result extends Service = ShardedService>(
+    name: string,
+    options?: ServiceOptions,
+  ): Service | NoInfer<Result>
 }
