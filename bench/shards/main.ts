@@ -7,10 +7,12 @@ import type { Call, Cost } from './caller.ts'
 import { Site } from './site.ts'
 
 const SHARDS = 256
+/** Until a replica has been ready for this time, a new replica gets shards at once. */
+const SETTLE_MS = 15_000
 /** Ends well before the replacement of a killed replica has settled. */
 const AFTER_KILL_MS = 3_000
 const COST_REQUESTS = 1_000
-const COST_ROUNDS = 9
+const COST_ROUNDS = 7
 
 const { rows, restarts, kills, seconds } = readArguments('npm run bench -- shards', {
   rows: new Choice(['cost', 'restarts', 'kill', 'cut-off', 'counts']),
@@ -83,6 +85,7 @@ async function outageMs(site: Site, shards: readonly number[], fault: () => void
 async function measureKills(site: Site): Promise<void> {
   const [outages, otherWaits]: [number[], number[]] = [[], []]
   let otherMoves = 0
+  await sleep(SETTLE_MS)
   for (let round = 0; round < kills; round++) {
     const owners = await site.untilBalanced()
     const victim = [...new Set(owners)][round % 6]!
