@@ -33,7 +33,7 @@ test('fetchLeader - waiting calls leave a resigning leader alone, and reach its 
   expect(a.seen.length).toBeLessThan(100)
 })
 
-test('fetchLeader - without a server, a new call fails at once only in a crowded replica', async () => {
+test('waiting calls - for a corrupt shard or without a server, a new call fails at once only in a crowded replica', async () => {
   const links = await acceptAgentLinks({ onMessage() {}, onClose() {} })
   onTestFinished(() => links.close(0))
   vi.stubEnv(AGENT_LINK_VARIABLE, links.address).stubEnv(AGENT_VERDICTS_VARIABLE, '1')
@@ -48,6 +48,19 @@ test('fetchLeader - without a server, a new call fails at once only in a crowded
   const call = () => cluster.service('shop').fetchLeader('/', { ...POST, timeoutMs: 10 })
   await setCrowded(true)
   await expect(call()).rejects.toMatchObject({ name: 'TimeoutError' })
+  const owner = await scene.instance('a', () => shards.asOwner('key', () => {}), {
+    logger: { log: () => {} },
+  })
+  const shards = owner.shop.shards(1, () => Promise.reject(new Error('corrupt')))
+  const stop = new AbortController()
+  const serving = shards.serve({ signal: stop.signal })
+  await eventually(() =>
+    expect(cluster.service('shop').fetchOwner('key', '/', { timeoutMs: 200 })).rejects.toThrow(
+      'was not sent: the owner of shard 0 cannot load it',
+    ),
+  )
+  stop.abort()
+  await Promise.all([serving, owner.cluster.close()])
   await scene.server.close()
   await eventually(() => cluster.zk.state !== 'connected')
   await expect(call()).rejects.toMatchObject({ code: 'SERVICE_UNAVAILABLE', outcome: 'not-applied' })

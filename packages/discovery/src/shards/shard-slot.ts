@@ -1,5 +1,5 @@
 import { shutdownOf, type ZooKeeper } from '@conclave/client'
-import { deferred, messageOf, TimeoutError, type Deferred } from '@conclave/core'
+import { deferred, messageOf, orAborted, TimeoutError, type Deferred } from '@conclave/core'
 import type { Lease, OwnedPartition } from '@conclave/recipes'
 import { Term } from '../service/term.ts'
 import { FailureMark } from './failure-mark.ts'
@@ -76,7 +76,8 @@ export class ShardSlot<State> {
     const serving = term.serve(held => this.#load(term, held))
     if (signal.aborted) end()
     signal.addEventListener('abort', end)
-    await serving.finally(() => signal.removeEventListener('abort', end))
+    // A load that outlives its lease must not keep this replica from asking for the lock again.
+    await orAborted(serving, lease.signal).finally(() => signal.removeEventListener('abort', end))
   }
 
   async #load(term: Term<Lease>, held: Lease): Promise<void> {

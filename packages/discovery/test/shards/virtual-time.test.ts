@@ -1,0 +1,92 @@
+import { ZooKeeper } from '@conclave/client'
+import { sleep } from '@conclave/core'
+import { SimulatedServer } from '@conclave/testing'
+import { expect, onTestFinished, test } from 'vitest'
+import { OwnReadiness } from '../../src/service/own-readiness.ts'
+import { REBALANCE_DELAY_MS, SETTLE_MS } from '../../src/shards/assignment-machine.ts'
+import { readShardOutages, readShardSummaries } from '../../src/shards/read-shards.ts'
+import { ShardOwner } from '../../src/shards/shard-owner.ts'
+import { shardPathsOf } from '../../src/shards/shard-records.ts'
+import { SLOW_LOAD_MS } from '../../src/shards/shard-slot.ts'
+import type { ShardLease } from '../../src/shards/shards.ts'
+
+/** Replicas without HTTP servers. */
+async function start(count: number) {
+  const simulated = await SimulatedServer.start()
+  onTestFinished(() => simulated.close())
+  const connect = async () => {
+    const process = simulated.process()
+    const zk = await ZooKeeper.connect(simulated.connectString, { platform: process.platform })
+    return { process, zk }
+  }
+  const { zk: observer } = await connect()
+  const readiness = new OwnReadiness({ health: { isHealthy: true, problem: undefined } }, undefined)
+  const candidacy = () => ({
+    address: { id: 'a', address: 'a', port: 80, sslPort: null },
+    noticeMs: 0,
+    readiness,
+  })
+  return {
+    clock: simulated.clock,
+    async replica(load: (lease: ShardLease) => unknown = () => {}) {
+      const { process, zk } = await connect()
+      const shards = new ShardOwner(zk, {
+        paths: shardPathsOf('shop'),
+        serviceName: 'shop',
+        count,
+        load,
+        candidacy,
+      })
+      void shards.serve()
+      // Each call lets only a limited number of round trips pass.
+      for (let step = 0; step < 10; step++) await simulated.clock.advance(10)
+      return { process, zk, shards }
+    },
+    shares: async () => (await readShardSummaries(observer))[0]!.replicas.map(({ shards }) => shards),
+    outages: () => readShardOutages(observer, undefined),
+  }
+}
+
+test('shards - a request waits for a load within its limit, and a slower load is a problem until it ends', async () => {
+  const { clock, replica, outages } = await start(1)
+  const { shards } = await replica(() => sleep(clock, SLOW_LOAD_MS + 2_000))
+  let answer: unknown
+  shards.asOwner('key', () => {}).catch(error => (answer = error.message))
+  await clock.advance(SLOW_LOAD_MS - 200)
+  expect([answer, await outages()]).toEqual([undefined, []])
+  await clock.advance(400)
+  expect(answer).toContain('cannot load that shard')
+  expect(await outages()).toMatchObject([{ shards: [0], failures: [{ error: { name: 'TimeoutError' } }] }])
+  await clock.advance(2_000)
+  expect([await shards.asOwner('key', ({ shard }) => shard), await outages()]).toEqual([0, []])
+})
+
+test('shards - a load that hangs beyond its lease does not block the next load', async () => {
+  const { clock, replica } = await start(1)
+  let loads = 0
+  const { process, shards } = await replica(() => (++loads === 1 ? new Promise(() => {}) : 'loaded'))
+  expect(loads).toBe(1)
+  process.freeze()
+  await clock.advance(20_000)
+  process.thaw()
+  await clock.advance(5_000)
+  expect(await shards.asOwner('key', ({ state }) => state)).toBe('loaded')
+})
+
+test('shards - a new replica gets shards once it has settled, and settles anew in its next session', async () => {
+  const { clock, replica, shares } = await start(4)
+  await replica()
+  await clock.advance(SETTLE_MS)
+  const { process } = await replica()
+  await clock.advance(SETTLE_MS - 200)
+  expect(await shares()).toEqual([4, 0])
+  await clock.advance(REBALANCE_DELAY_MS + 400)
+  expect(await shares()).toEqual([2, 2])
+  process.freeze()
+  await clock.advance(20_000)
+  process.thaw()
+  await clock.advance(SETTLE_MS - 200)
+  expect(await shares()).toEqual([4, 0])
+  await clock.advance(5_000)
+  expect(await shares()).toEqual([2, 2])
+})
