@@ -41,11 +41,11 @@ async function answer({ method, url }) {
   return [200, `${await shards.asOwner(key, work)}\n`]
 }
 
-const server = createServer((request, response) =>
+const server = createServer((request, response) => {
   answer(request).then(
     ([status, body]) => response.writeHead(status).end(body),
     error => response.writeHead(error.statusCode ?? 500, error.headers).end(`${error.message}\n`),
-  ),
-)
+  )
+})
 await counters.register(server.listen(process.env.PORT ?? 0, await reachableAddress(cluster.zk)))
 await shards.serve()

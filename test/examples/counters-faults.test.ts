@@ -146,10 +146,6 @@ async function runFaults(seed: number, faults: readonly Fault[], rewrite?: (code
   const { rows } = await counters.database.query<{ key: string; count: number }>(
     'SELECT key, count FROM counters',
   )
-  const acknowledged = history.filter(({ result }) => typeof result === 'number').length
-  console.log(
-    `seed ${seed}: ${faults.join(', ')}; ${acknowledged} of ${history.length} increments acknowledged`,
-  )
   return violationsIn(history, new Map(rows.map(({ key, count }) => [key, count])))
 }
 

@@ -24,14 +24,14 @@ async function serve(
 ) {
   const rooms = cluster.service('rooms')
   const shards = rooms.shards(count, ({ shard }) => (load(shard), name))
-  const server = createServer((request, response) =>
+  const server = createServer((request, response) => {
     shards
       .asOwner(request.url!.slice(1), ({ state }) => state)
       .then(
         body => response.end(body),
         error => response.writeHead(error.statusCode, error.headers).end(),
-      ),
-  )
+      )
+  })
   await rooms.register(server.listen(0, '127.0.0.1'), { noticeMs: 0 })
   return { serving: shards.serve() }
 }

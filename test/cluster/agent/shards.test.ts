@@ -9,7 +9,7 @@ import { useScenes } from './scene.ts'
 const open = useScenes()
 const COUNT = 8
 /** One key of each shard. */
-const KEYS = [...'01234567']
+const KEYS = '01234567'.split('')
 
 /** Writes a line to `loads` for each load. Shard 3 is corrupt while the file `corrupt` exists. */
 const rooms = (version: string, load = ''): string => `

@@ -1,4 +1,4 @@
-import { NodeExistsError, shutdownOf, type ZooKeeper } from '@conclave/client'
+import { NodeExistsError, shutdownOf } from '@conclave/client'
 import { awaitAgentVerdict, codeOf, messageOf, orAborted, reportToAgent, UsageError } from '@conclave/core'
 import { PartitionMember, uniqueMemberName } from '@conclave/recipes'
 import { nameOf, type Candidacy } from '../service/candidacy.ts'
