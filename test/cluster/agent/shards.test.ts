@@ -30,7 +30,7 @@ const server = createServer((request, response) =>
   ),
 )
 await rooms.register(server.listen(process.env.PORT, '127.0.0.1'), { noticeMs: 200 })
-await shards.serve()`
+await Promise.all([shards.serve(), rooms.lead()])`
 
 async function start(flags: string, files: Record<string, string> = {}) {
   const scene = await open({

@@ -53,7 +53,7 @@ export interface Shards<State> {
  *
  * @example
  * const rooms = cluster.service('rooms')
- * const shards = rooms.shards(64, ({ shard, fencingToken }) => loadRooms(shard, fencingToken))
+ * const shards = rooms.shards(64, () => new Map<string, string[]>())
  * await rooms.register(server)
  * await shards.serve()
  */

@@ -63,6 +63,7 @@ export class PartitionMember {
     this.#options = options
   }
 
+  /** The partitions whose locks this member holds. */
   get owned(): ReadonlyMap<number, Lease> {
     return this.#owned
   }
