@@ -52,7 +52,7 @@ export class ProcessFamily {
   /** Absent on Windows, whose kernel ends a group with its owner. */
   readonly #deputy: ChildProcess | undefined
   readonly #startTicks: number
-  /** These processes have got SIGTERM. Many programs end at once at the second one. */
+  /** These processes have been asked to end. Many programs end at once at a second signal. */
   readonly #asked = new Set<number>()
   /** When each reader of a pipeline was last seen with a live writer. */
   readonly #fedAtMs = new Map<number, number>()
@@ -110,6 +110,21 @@ export class ProcessFamily {
       this.#asked.add(pid)
       this.#send(pid, 'SIGTERM')
       // A stopped process handles SIGTERM only after it continues.
+      this.#send(pid, 'SIGCONT')
+    }
+    return members.length > 0
+  }
+
+  /**
+   * Sends SIGINT to all present processes, as Ctrl-C does, because a shell that gets it alone keeps waiting for its child. Later
+   * calls send nothing. Returns whether there was a process.
+   */
+  interrupt(): boolean {
+    const members = this.#members()
+    if (this.#asked.size > 0) return members.length > 0
+    for (const { pid } of members) {
+      this.#asked.add(pid)
+      this.#send(pid, 'SIGINT')
       this.#send(pid, 'SIGCONT')
     }
     return members.length > 0

@@ -14,12 +14,18 @@ const MAX_GAP_MS = 5_000
  * @internal
  */
 export class WorkingFolder {
-  readonly #real = process.cwd()
+  readonly #real: string
   /** The absolute name, with its links unresolved. */
-  readonly path: string = givenName(this.#real)
+  readonly path: string
   #missingSinceMs: number | undefined
   #substitute: string | undefined
   readonly #foundPrograms = new Set<string>()
+
+  /** `path` names another folder than that of this process. */
+  constructor(path?: string) {
+    this.#real = path === undefined ? process.cwd() : realPathOf(path)
+    this.path = path ?? givenName(this.#real)
+  }
 
   /**
    * Returns the folder for a new process. Throws if it has only just disappeared. After that, an empty folder lets a program with
@@ -63,6 +69,27 @@ export function leaveDeletedFolder(): void {
   } catch (error) {
     if (isMainThread && (error as NodeJS.ErrnoException).code === 'ENOENT') process.chdir(createSubstitute())
   }
+}
+
+/** Resolves the links in a path. A path that leads to nothing stays as it is. @internal */
+export function realPathOf(path: string): string {
+  try {
+    return realpathSync(path)
+  } catch {
+    return path
+  }
+}
+
+/** Returns the part of `path` below `folder`, which is empty for the folder itself. Returns `undefined` for a path outside. @internal */
+export function pathBelow(folder: string, path: string): string | undefined {
+  const prefix = folder.endsWith(sep) ? folder : folder + sep
+  return path === folder ? '' : path.startsWith(prefix) ? path.slice(prefix.length) : undefined
+}
+
+/** Moves a path from one folder to another. A path outside stays as it is. @internal */
+export function movePath(path: string, from: string, to: string): string {
+  const rest = pathBelow(from, path)
+  return rest === undefined ? path : rest === '' ? to : `${to.endsWith(sep) ? to : to + sep}${rest}`
 }
 
 function createSubstitute(): string {
