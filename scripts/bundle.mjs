@@ -4,6 +4,7 @@
 // - `packages/server/dist/program/bin.cjs` is the server. It is CommonJS, which Node.js starts 15 ms faster. The thread of
 //   the log has its own file.
 // - `packages/conclave/dist/program` contains the command line and the programs that it starts. They import the other packages.
+//   Only `daily.cjs` contains them: see `cli/cached-program.ts`.
 // - `dist/bundle.js` of each package is what `import` loads. Its source map leads to the sources. Further entry
 //   points have `dist/bundle-<topic>.js`. They share chunks, so that each class exists once.
 // - `packages/gateway/dist/page` is the dashboard.
@@ -36,6 +37,27 @@ export const modules = Object.fromEntries(
   WORKSPACES.map(name => [`@conclave/${name}`, join(packages, name, 'dist', 'index.js')]),
 )
 
+/** Defines `import.meta.url`, which CommonJS lacks, for finding files beside the program. */
+const commonJs = {
+  format: 'cjs',
+  define: { 'import.meta.url': 'moduleUrl' },
+  banner: { js: "'use strict'\nconst moduleUrl = require('node:url').pathToFileURL(__filename).href;" },
+}
+
+/** The packages that the daily commands usually load. */
+const DAILY_PACKAGES =
+  /^(@conclave\/(client|cluster|core|discovery|launcher|protocol|recipes)|commander|croner|yaml)$/
+
+const onlyDailyPackages = {
+  name: 'only-daily-packages',
+  setup: ({ onResolve }) =>
+    onResolve({ filter: /^[@a-z]/ }, ({ path, kind }) => {
+      if (kind === 'entry-point') return undefined
+      if (!DAILY_PACKAGES.test(path)) return { path, external: true }
+      return path in modules ? { path: modules[path] } : undefined
+    }),
+}
+
 /** The builds of each folder with programs. */
 const PROGRAMS = new Map([
   [
@@ -44,11 +66,8 @@ const PROGRAMS = new Map([
       {
         entryPoints: [join(server, 'bin.js')],
         outfile: join(server, 'program', 'bin.cjs'),
-        format: 'cjs',
+        ...commonJs,
         alias: modules,
-        // Defines `import.meta.url`, which CommonJS lacks, for finding files beside the program.
-        define: { 'import.meta.url': 'moduleUrl' },
-        banner: { js: "const moduleUrl = require('node:url').pathToFileURL(__filename).href" },
       },
       {
         entryPoints: [join(server, 'storage', 'log-thread', 'log-worker.js')],
@@ -66,6 +85,7 @@ const PROGRAMS = new Map([
           'bin.js',
           'api/local-cluster/node-main.js',
           'api/stable-port/proxy-thread.js',
+          'cli/ecosystem/evaluate.js',
           'cli/guard/guard.js',
           // The system tests call `main` many times in one process.
           'cli/main.js',
@@ -78,6 +98,18 @@ const PROGRAMS = new Map([
         splitting: true,
         packages: 'external',
         plugins: [originalUrls(join(conclave, 'program'))],
+      },
+      {
+        entryPoints: [join(conclave, 'cli', 'run.js')],
+        outfile: join(conclave, 'program', 'daily.cjs'),
+        ...commonJs,
+        minify: true,
+        keepNames: true,
+        // A cached script has no `import`, so it loads the other packages with `require`.
+        supported: { 'dynamic-import': false },
+        // No daily command reaches the code that uses the rest of `import.meta`.
+        logOverride: { 'empty-import-meta': 'silent' },
+        plugins: [onlyDailyPackages, originalUrls(join(conclave, 'program'))],
       },
     ],
   ],

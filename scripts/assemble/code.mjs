@@ -18,6 +18,8 @@ const STARTED = [
   'conclave/dist/s3/open-s3.js',
   'conclave/dist/program/bin.js',
   'conclave/dist/program/crowd.js',
+  'conclave/dist/program/daily.cjs',
+  'conclave/dist/program/evaluate.js',
   'conclave/dist/program/guard.js',
   'conclave/dist/program/lesson-instance.js',
   'conclave/dist/program/node-main.js',

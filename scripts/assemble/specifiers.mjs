@@ -4,7 +4,7 @@ import { posix } from 'node:path'
 import { manifestOf } from '../workspaces.mjs'
 
 const SPECIFIER =
-  /(^(?:(?:import|export|\})[^'"`\n]* from|import) |\bimport\(|\.resolve\((?=.@conclave))(['"])([^'"\n]+)\2/gm
+  /(^(?:(?:import|export|\})[^'"`\n]* from|import) |\b(?:import|require)\(|\.resolve\((?=.@conclave))(['"])([\w@./:-]+)\2/gm
 
 /** Calls `replace` for each specifier that the code imports. */
 export function replaceSpecifiers(code, replace) {

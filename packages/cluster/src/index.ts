@@ -3,7 +3,9 @@ export type * from './agent/agent-events.ts'
 export type { AgentOptions, AgentSettings, CommandAgentOptions } from './agent/agent-options.ts'
 export type { ClusterRestartOptions } from './operations/fleet/restart-fleet.ts'
 export type { AgentRestartOptions } from './operations/fleet/restart-request.ts'
-export { provideAgentParts } from './agent/agent-options.ts'
+export { provideAgentParts, type RecipeSource } from './agent/agent-options.ts'
+export type { OutputTap } from './agent/process/labelled-output.ts'
+export type { Conventions, Recipe } from './agent/supervisor/release.ts'
 export type { CopyInfo, ReleaseInfo, RolloutInfo } from './base/members/agent-record.ts'
 export { describeRelease, type RunningRelease } from './operations/fleet/releases.ts'
 export { USAGE_EXIT_CODE } from './agent/agent-messages.ts'
@@ -97,7 +99,12 @@ export type { ScheduleKeys } from './schedules/queue-target.ts'
 export * from './schedules/schedules.ts'
 export { auditDirectChange } from './base/audit/direct-changes.ts'
 export { holdStoreOf } from './storage/store/store-hold.ts'
-export { findDamage, findSingleCopies, repairCluster } from './hub/application/operator-tools.ts'
+export {
+  findDamage,
+  findSingleCopies,
+  repairCluster,
+  setProgramStopped,
+} from './hub/application/operator-tools.ts'
 export { hasScope } from './hub/protocol/scopes.ts'
 export type { HubService, HubServiceOptions } from './hub/service/hub-service.ts'
 export type { HubNodeFacts } from './hub/service/node-checks.ts'

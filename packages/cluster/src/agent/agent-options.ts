@@ -3,6 +3,8 @@ import type { HealthOptions } from '@conclave/discovery'
 import { checkProgramName } from '../base/znodes/program-records.ts'
 import type { ClusterOptions } from '../connect/options.ts'
 import type { HealerOptions } from './supervisor/healer-machine.ts'
+import type { Recipe } from './supervisor/release.ts'
+import type { OutputTap } from './process/labelled-output.ts'
 import type { NodeCommand, NodeProgram } from './process/node-process.ts'
 import { checkStablePort, type OpenStablePort, type StablePortOptions } from './stable-port.ts'
 
@@ -47,10 +49,26 @@ export interface AgentSettings extends ClusterOptions {
   readonly maxMemoryBytes?: number | undefined
   /** Serves HTTP on one port, and forwards each request to a healthy copy. Default: no such port. */
   readonly listen?: StablePortOptions | undefined
-  /** Reads the present variables of the program's files. It may throw. @internal */
-  readonly readVariables?: (() => Readonly<Record<string, string | undefined>>) | undefined
+  /** Reads the variables of a `command` from its files, and perhaps more. @internal */
+  readonly recipes?: RecipeSource | undefined
+  /** Returns a further reader for the labelled output of a new replica. @internal */
+  readonly tapOutput?:
+    ((replica: { readonly place: number; readonly pid: number | undefined }) => OutputTap) | undefined
   /** The package `conclave` provides the proxy. @internal */
   readonly openStablePort?: OpenStablePort | undefined
+}
+
+/** @internal */
+export interface RecipeSource {
+  readonly first: Recipe
+  /**
+   * Reads the files again, and rejects if they are broken. `relocate` gets the real path of each file, and returns the path to read
+   * instead.
+   */
+  read(options: {
+    readonly relocate: (path: string) => string
+    readonly warn: (warning: string) => void
+  }): Promise<Recipe>
 }
 
 /** The options of an agent that runs a JavaScript module. */
@@ -71,7 +89,8 @@ const OPTIONS: OptionNames<AgentOptions & CommandAgentOptions> = {
   health: true,
   failOpen: true,
   rollback: true,
-  readVariables: true,
+  recipes: true,
+  tapOutput: true,
   ports: true,
   overlap: true,
   command: true,

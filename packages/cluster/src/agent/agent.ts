@@ -101,6 +101,7 @@ export class Agent {
   #stablePort: StablePort | undefined
   #publishedRecord: string | undefined
   #hasOldLeader = false
+  #isStopped = false
   #restarts: Restarts | undefined
   /** The latest state of the fleet, once the agent has chosen its first release from it. */
   #releaseState: FleetState | undefined
@@ -148,6 +149,7 @@ export class Agent {
         openStablePort!(listen, this.#logger, event => this.#replicas.onPortEvent(event)),
       )
     void this.#watchUsage()
+    const prepared = this.#files.prepare()
     // A command must not run on a drained host. Nodes get no work there, so they start at once.
     this.#awaitsPlan = isCommand(this.#options)
     if (!this.#awaitsPlan)
@@ -167,6 +169,7 @@ export class Agent {
     zk.on('state', tellConnection)
     tellConnection()
     await orAborted(this.#register(zk), signal)
+    await orAborted(prepared, signal)
     if (isCommand(this.#options) || name !== undefined) await orAborted(this.#followFleet(zk), signal)
     else this.#followPlan(zk).catch(this.#warn('the agent cannot follow the plan'))
     this.#restarts = new Restarts({
@@ -255,6 +258,9 @@ export class Agent {
       const share = shareOf(self, this.size, state, this.#ownSize)
       this.#replicas.step({ type: 'fleet', ...readinessElsewhere(self, share, state) })
       this.#plan(share, state.settings.drained)
+      // This follows the plan, so that no record shows a started program with the share of a stopped one.
+      this.#isStopped = state.restarts?.isStopped === true
+      this.#onChange()
     }, this.#warn('the settings of the fleet are not applied'))
     this.#onChange()
   }
@@ -313,6 +319,11 @@ export class Agent {
       vacant: this.#replicas.views.placesNamed(this.#drained),
     })
     this.#onChange()
+  }
+
+  /** Whether an operator has stopped the program on all hosts. @internal */
+  get isStopped(): boolean {
+    return this.#isStopped
   }
 
   /** How many replicas the agent keeps alive. */
@@ -436,6 +447,7 @@ export class Agent {
       onlyServes: this.#replicas.views.onlyServes,
       rollsBack: this.#options.rollback === true,
       rollout: this.#replicas.views.rollout,
+      isStopped: this.#isStopped || undefined,
       health: { ...this.#replicas.views.health(this.#platform.clock.nowMs()), ...this.#usage.total },
     }
     return encodeAgentRecord(record, this.#restarts?.answer)

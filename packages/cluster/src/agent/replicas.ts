@@ -163,7 +163,7 @@ export class Replicas {
       case 'endTurn':
         return this.#turn?.abort()
       case 'resolve':
-        return this.step({ type: 'resolved', ...files.resolve() })
+        return void files.resolve().then(result => this.step({ type: 'resolved', ...result }))
       case 'rollingBack':
         return logger.log('warn', 'the agent rolls back', { to: effect.to.path, reason: effect.failure })
       case 'remember':

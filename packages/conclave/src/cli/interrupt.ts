@@ -23,6 +23,11 @@ export function interruptSignal(): AbortSignal {
   return interrupted.signal
 }
 
+/** Acts like the first SIGTERM, also on Windows. */
+export function interrupt(): void {
+  if (!interrupted.signal.aborted) onSignal('SIGTERM')
+}
+
 function onSignal(signal: NodeJS.Signals): void {
   received = signal
   // Abort first: that removes a progress bar from the screen.

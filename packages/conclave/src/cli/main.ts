@@ -1,6 +1,7 @@
 import { report } from './terminal/report.ts'
 import { commandsBelow, makeProgram } from './program.ts'
 import { checkArguments } from './input/check-arguments.ts'
+import { answerPm2Guess } from './input/pm2-guesses.ts'
 import { unquoteVariables } from './input/variables.ts'
 
 /** The command line. Resolves to the exit code; every error has been reported by then. */
@@ -8,6 +9,7 @@ export async function main(argv: readonly string[]): Promise<number> {
   const program = makeProgram()
   try {
     checkArguments(argv.slice(2))
+    answerPm2Guess(argv.slice(2))
     unquoteVariables([program, ...commandsBelow(program)])
     await program.parseAsync(argv)
     return 0

@@ -3,6 +3,7 @@ import { withoutSecret } from '@conclave/client'
 import { forOneLine } from '@conclave/core'
 import { Command, Option } from 'commander'
 import { LOG_FORMAT_VARIABLE, logsJson, logStrayOutput } from '../api/json-log.ts'
+import { followLocalAgent } from './agents/find-agents.ts'
 import { backupCommand } from './commands/backup/command.ts'
 import { callCommand } from './commands/call/command.ts'
 import { completeCommand, completionCommand } from './commands/completion/command.ts'
@@ -10,6 +11,7 @@ import { configCommand } from './commands/config/command.ts'
 import { dashboardCommand } from './commands/dashboard/command.ts'
 import { declareDeadCommand } from './commands/declare-dead/command.ts'
 import { doctorCommand } from './commands/doctor/command.ts'
+import { downCommand } from './commands/down/command.ts'
 import { downgradeCommand } from './commands/downgrade/command.ts'
 import { drainCommand } from './commands/drain/command.ts'
 import { electCommand } from './commands/elect/command.ts'
@@ -20,6 +22,7 @@ import { joinCommand } from './commands/join/command.ts'
 import { lockCommand } from './commands/lock/command.ts'
 import { locksCommand } from './commands/locks/command.ts'
 import { logCommand } from './commands/log/command.ts'
+import { logsCommand } from './commands/logs/command.ts'
 import { nodesCommand } from './commands/nodes/command.ts'
 import { protectCommand } from './commands/protect/command.ts'
 import { queuesCommand } from './commands/queues/command.ts'
@@ -32,6 +35,7 @@ import { scheduleCommand } from './commands/schedule/command.ts'
 import { schedulesCommand } from './commands/schedules/command.ts'
 import { schemaCommand } from './commands/schema/command.ts'
 import { secretCommand } from './commands/secret/command.ts'
+import { startCommand, stopCommand } from './commands/stop/command.ts'
 import { storeCommand } from './commands/store/command.ts'
 import { serverCommand } from './commands/server/command.ts'
 import { servicesCommand } from './commands/services/command.ts'
@@ -50,15 +54,21 @@ import { sentenceOf } from './terminal/report.ts'
 const HELP_GROUP = 'CLI help:'
 
 const COMMANDS: Readonly<Record<string, readonly (() => Command)[]>> = {
-  'Start here:': [queuesCommand, statusCommand, dashboardCommand, runCommand, hubCommand],
-  'Run work:': [
-    callCommand,
-    upCommand,
-    joinCommand,
-    scaleCommand,
-    drainCommand,
-    declareDeadCommand,
+  'Start here:': [upCommand, statusCommand, dashboardCommand, queuesCommand, hubCommand],
+  'Operate programs:': [
+    logsCommand,
     restartCommand,
+    scaleCommand,
+    stopCommand,
+    startCommand,
+    drainCommand,
+    downCommand,
+  ],
+  'Run work:': [
+    runCommand,
+    callCommand,
+    joinCommand,
+    declareDeadCommand,
     protectCommand,
     secretCommand,
     jobsCommand,
@@ -89,6 +99,18 @@ const COMMANDS: Readonly<Record<string, readonly (() => Command)[]>> = {
   [HELP_GROUP]: [schemaCommand, completionCommand],
 }
 
+/** These commands find an agent from other folders, too. `true`: the command is useless on servers without an agent. */
+const NEEDS_AGENT: Readonly<Record<string, boolean>> = {
+  status: false,
+  top: false,
+  dashboard: false,
+  drain: false,
+  restart: true,
+  scale: true,
+  stop: true,
+  start: true,
+}
+
 /** The whole command line. */
 export function makeProgram(): Command {
   const program = new Command('conclave')
@@ -112,6 +134,11 @@ export function makeProgram(): Command {
     .exitOverride()
   for (const [group, commands] of Object.entries(COMMANDS)) {
     for (const make of commands) program.addCommand(make().helpGroup(group))
+  }
+  for (const command of program.commands) {
+    const needsAgent = NEEDS_AGENT[command.name()]
+    if (needsAgent !== undefined)
+      command.hook('preAction', (_, running) => followLocalAgent(running, needsAgent))
   }
   addDeprecatedFlags(program)
   program.addCommand(completeCommand(), { hidden: true })

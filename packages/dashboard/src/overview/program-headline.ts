@@ -15,7 +15,7 @@ export function alarmOf({
 }: Pick<ClusterView, 'troubles' | 'programs'>): string | undefined {
   const failing = troubles.find(({ kind }) => kind === 'programFailing')
   if (failing !== undefined) return failing.title
-  const own = programs.filter(({ isPlainNodes }) => !isPlainNodes)
+  const own = programs.filter(({ isPlainNodes, isStopped }) => !isPlainNodes && !isStopped)
   const unready = own.filter(({ ready }) => ready === 0)
   // A program that has autoscaled to zero is no news beside programs that serve.
   const wanted = unready.filter(({ desired, target }) => desired > 0 || target?.min !== 0)

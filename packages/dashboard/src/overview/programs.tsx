@@ -5,7 +5,7 @@ import { binaryBytes, count, number } from '../frame/format.ts'
 import { useConfirmation } from '../frame/use-confirmation.tsx'
 import { url } from '../live/url.ts'
 import { useAction } from '../live/use-action.ts'
-import { beforeRestarting } from './stop-questions.ts'
+import { beforeRestarting, beforeStopping } from './stop-questions.ts'
 import { Target } from './target.tsx'
 
 type Program = NonNullable<ClusterView['programs']>[number]
@@ -34,15 +34,17 @@ export function Programs({ view }: { readonly view: ClusterView }): JSX.Element 
 
 function ProgramPicture(program: Program): JSX.Element {
   const { name, target, ready, desired, restarts, memoryBytes, cpu = 0, copies, lastFailure } = program
-  const { rollout, releases = [] } = program
+  const { rollout, releases = [], isStopped = false } = program
   const { isBusy, failure, act } = useAction()
+  const toggle = useAction()
   const { ask, dialog } = useConfirmation()
   return (
     <section aria-label={`Program ${programName(program)}`}>
       <div class="section-head">
         <h2>{name ?? 'Your program'}</h2>
         <span class="note">
-          {number(ready)} of {number(desired)} ready, {count(restarts, 'restart')}
+          {isStopped ? 'stopped' : `${number(ready)} of ${number(desired)} ready`},{' '}
+          {count(restarts, 'restart')}
           {memoryBytes !== undefined && `, ${binaryBytes(memoryBytes)}, ${Math.round(100 * cpu)} % CPU`}
         </span>
       </div>
@@ -101,10 +103,22 @@ function ProgramPicture(program: Program): JSX.Element {
             onClick={() => ask(beforeRestarting(program), () => act('POST', url`/programs/${name}/restart`))}
           >
             {isBusy ? 'Restarting…' : 'Restart'}
+          </button>{' '}
+          <button
+            type="button"
+            class="btn small"
+            disabled={toggle.isBusy}
+            onClick={() =>
+              isStopped
+                ? toggle.act('POST', url`/programs/${name}/start`)
+                : ask(beforeStopping(program), () => toggle.act('POST', url`/programs/${name}/stop`))
+            }
+          >
+            {isStopped ? 'Start' : 'Stop'}
           </button>
         </Target>
       )}
-      <Failure reason={failure} />
+      <Failure reason={toggle.failure ?? failure} />
       {dialog}
     </section>
   )

@@ -107,3 +107,12 @@ export function beforeRestarting({ name, desired }: Pick<Program, 'name' | 'desi
     ],
   }
 }
+
+export function beforeStopping({ name, desired }: Pick<Program, 'name' | 'desired'>): Question {
+  const of = nameInSentence(name)
+  return {
+    title: `Stop ${of}?`,
+    verb: 'Stop the program',
+    consequences: [`Stops ${count(desired, 'replica')} of ${of} on all hosts, until you start it again.`],
+  }
+}

@@ -75,6 +75,7 @@ export const Fleet = z.object({
         .optional()
         .describe('Whether it rolls a failed restart back. Absent up to 0.7.0.'),
       rollout: Rollout.optional().describe('Present while a restart or a rollback runs on this host.'),
+      isStopped: z.boolean().optional().describe('It has seen that an operator has stopped its program.'),
     }),
   ),
 })

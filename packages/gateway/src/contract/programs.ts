@@ -7,6 +7,7 @@ const Count = z.int().min(0)
 export const Program = z.object({
   name: z.string().nullable().describe('`null` stands for all agents without a name.'),
   target: FleetTarget.nullable().describe('`null`: each agent keeps its own number of copies.'),
+  isStopped: z.boolean().optional().describe('An operator has stopped it on all hosts. It keeps its target.'),
   queues: z.array(z.string()).readonly().optional().describe('The queues that a named target autoscales on.'),
   desired: Count.describe('How many copies should run.'),
   ready: Count.describe('How many copies are up and healthy.'),

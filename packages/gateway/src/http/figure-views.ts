@@ -118,6 +118,7 @@ const program = only<ProgramView>(
   [
     'name',
     'target',
+    'isStopped',
     'queues',
     'desired',
     'ready',

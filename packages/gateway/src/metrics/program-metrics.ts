@@ -13,6 +13,7 @@ export function programMetrics(programs: readonly Program[] = []): readonly Metr
     name: each.name ?? UNNAMED,
     failing: Number(each.problem !== undefined),
     releases: each.releases?.length,
+    stopped: Number(each.isStopped === true),
     restarting: Number(each.rollout !== undefined),
   }))
   const labelOf = boundedLabel(
@@ -26,6 +27,7 @@ export function programMetrics(programs: readonly Program[] = []): readonly Metr
       | 'failing'
       | 'releases'
       | 'restarting'
+      | 'stopped'
       | 'restarts'
       | 'failures'
       | 'memoryBytes'
@@ -45,6 +47,7 @@ export function programMetrics(programs: readonly Program[] = []): readonly Metr
     ),
     gauge('conclave_program_releases', 'Different releases that its replicas run.', each('releases')),
     gauge('conclave_program_restarting', '1 during a restart or a rollback.', each('restarting')),
+    gauge('conclave_program_stopped', '1 while an operator has stopped it.', each('stopped')),
     counter(
       'conclave_program_restarts_total',
       'Copies that were replaced, for any reason.',

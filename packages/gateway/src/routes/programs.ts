@@ -1,4 +1,4 @@
-import type { Cluster } from '@conclave/cluster'
+import { setProgramStopped, type Cluster } from '@conclave/cluster'
 import { z } from 'zod'
 import { FleetTarget } from '../contract/fleet.ts'
 import { Program } from '../contract/programs.ts'
@@ -6,8 +6,10 @@ import { route, type Route } from '../http/route.ts'
 
 const Name = z.object({ name: z.string().describe('The name of the program.') })
 
-/** Operations that list, scale and restart programs. */
+/** Operations that list, scale, restart, stop and start programs. */
 export function programRoutes(cluster: Cluster): readonly Route[] {
+  const setStopped = async (name: string, isStopped: boolean): Promise<void> =>
+    setProgramStopped(cluster.zk, (await cluster.status()).cluster, name, isStopped)
   return [
     route({
       method: 'GET',
@@ -37,6 +39,20 @@ export function programRoutes(cluster: Cluster): readonly Route[] {
         'Replace the copies of a program one at a time, and answer at the end; a disconnect stops the restart',
       request: { params: Name },
       handle: ({ params, signal }) => cluster.restart({ name: params.name, signal }),
+    }),
+    route({
+      method: 'POST',
+      path: '/programs/{name}/stop',
+      summary: 'Stop all replicas of a program gracefully, and keep its target; answers at once',
+      request: { params: Name },
+      handle: ({ params }) => setStopped(params.name, true),
+    }),
+    route({
+      method: 'POST',
+      path: '/programs/{name}/start',
+      summary: 'Run a stopped program again; answers at once',
+      request: { params: Name },
+      handle: ({ params }) => setStopped(params.name, false),
     }),
   ]
 }

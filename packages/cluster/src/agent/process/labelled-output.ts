@@ -14,20 +14,25 @@ const MAX_CONTINUATION_BYTES = 3
 /** The bytes dropped for each sink since its last line. */
 const droppedBytes = new WeakMap<Writable, number>()
 
-/** Replicas the output of a replica to a stream of the agent, in whole lines that name the replica. A slow reader slows the replica down. */
+/** Gets whole labelled lines, with one byte in each character. @internal */
+export type OutputTap = (lines: string) => void
+
+/** Copies the output of a replica to a stream of the agent, in whole lines that name the replica. A slow reader slows the replica down. */
 export class LabelledOutput {
   /** Resolves when the source has no more output. */
   readonly ended: Promise<void>
   readonly #source: Readable
   readonly #sink: Writable
   readonly #label: string
+  readonly #tap: OutputTap | undefined
   /** The unfinished line. Latin-1 keeps the bytes of any encoding. */
   #rest = ''
   /** Set once a part of the unfinished line is written. */
   #splitAs: 'json' | 'text' | undefined
   #isFlushing = false
 
-  constructor(source: Readable, sink: Writable, label: string) {
+  constructor(source: Readable, sink: Writable, label: string, tap?: OutputTap) {
+    this.#tap = tap
     this.#source = source
     this.#sink = sink
     this.#label = label
@@ -103,6 +108,7 @@ export class LabelledOutput {
   }
 
   #write(output: string): void {
+    this.#tap?.(output)
     const sink = this.#sink
     const dropped = droppedBytes.get(sink)!
     const mustDrop = sink.writableLength > MAX_UNREAD_BYTES

@@ -9,7 +9,8 @@ import {
   type WorkingFolder,
 } from '@conclave/core'
 import { AGENT_ENVIRONMENT_VARIABLE, parseAgentMessage, type AgentMessage } from '../agent-messages.ts'
-import { LabelledOutput } from './labelled-output.ts'
+import type { Conventions } from '../supervisor/release.ts'
+import { LabelledOutput, type OutputTap } from './labelled-output.ts'
 
 /** How to start the process of a node. */
 export interface NodeProgram {
@@ -45,6 +46,10 @@ export interface NodeProcessOptions {
   readonly variables: NodeJS.ProcessEnv
   /** Marks each line of output. Without a label, the replica inherits the agent's file descriptors. */
   readonly label: string | undefined
+  readonly tapOutput?: ((pid: number | undefined) => OutputTap | undefined) | undefined
+  readonly conventions?: Conventions | undefined
+  /** Called when a command sends `ready` over its IPC channel. */
+  readonly onReady?: (() => void) | undefined
   /** See `AgentLinks.askToEnd`. */
   readonly askByLink: () => boolean
   /** Receives the messages of a module's IPC channel. */
@@ -67,6 +72,8 @@ export class NodeProcess {
   readonly ended: Promise<{ readonly exit: NodeExit; readonly hasSurvivors: boolean }>
   readonly #clock: Clock
   readonly #askByLink: () => boolean
+  readonly #conventions: Conventions | undefined
+  #isAskedByMessage = false
   /** Set from `stop` until the kill. */
   #grace: Timer | undefined
   #isKilled = false
@@ -74,15 +81,18 @@ export class NodeProcess {
   constructor(program: NodeProgram | NodeCommand, options: NodeProcessOptions) {
     this.#clock = options.clock
     this.#askByLink = options.askByLink
+    this.#conventions = options.conventions
     this.family = startFamily(program, options)
     const { child } = this.family
     const sinks = [isCommand(program) ? 'stdout' : 'stderr', 'stderr'] as const
+    const tap = options.tapOutput?.(child.pid)
     const outputs = [child.stdout, child.stderr].flatMap((pipe, index) =>
       // A daemon that has left the family may keep the pipe open for ever.
-      pipe ? new LabelledOutput((pipe as Socket).unref(), process[sinks[index]!], options.label!) : [],
+      pipe ? new LabelledOutput((pipe as Socket).unref(), process[sinks[index]!], options.label!, tap) : [],
     )
     child.on('message', message => {
-      const parsed = parseAgentMessage(message)
+      if (message === 'ready') options.onReady?.()
+      const parsed = isCommand(program) ? undefined : parseAgentMessage(message)
       if (parsed !== undefined) options.onMessage(parsed)
     })
     this.ended = new Promise<NodeExit>(resolve => {
@@ -117,7 +127,14 @@ export class NodeProcess {
 
   /** Returns whether there was a process to ask. */
   #askToEnd(): boolean {
-    return processGroups().hasSignals ? this.family.askToEnd() : this.#askByLink()
+    const { child } = this.family
+    if (this.#conventions?.stopsByMessage === true && child.connected && !this.#isAskedByMessage) {
+      this.#isAskedByMessage = true
+      child.send('shutdown', () => {})
+      return true
+    }
+    if (!processGroups().hasSignals) return this.#askByLink()
+    return this.#conventions === undefined ? this.family.askToEnd() : this.family.interrupt()
   }
 
   #endGrace(): void {
@@ -129,7 +146,7 @@ export class NodeProcess {
 
 function startFamily(
   program: NodeProgram | NodeCommand,
-  { folder, cwd = folder.forChild(), variables, label }: NodeProcessOptions,
+  { folder, cwd = folder.forChild(), variables, label, conventions }: NodeProcessOptions,
 ): ProcessFamily {
   const pipe = label === undefined ? undefined : 'pipe'
   // Python would hold back its output to a pipe.
@@ -142,7 +159,7 @@ function startFamily(
           detached,
           cwd,
           env: { ...inherited, ...env },
-          stdio: ['ignore', pipe ?? 1, pipe ?? 2],
+          stdio: ['ignore', pipe ?? 1, pipe ?? 2, ...(conventions?.hasChannel ? ['ipc' as const] : [])],
         }),
       0,
     )

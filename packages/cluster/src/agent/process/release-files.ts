@@ -1,10 +1,18 @@
 import { createHash } from 'node:crypto'
-import { existsSync, mkdirSync, readFileSync, realpathSync, renameSync, writeFileSync } from 'node:fs'
+import { existsSync, lstatSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, sep } from 'node:path'
-import { isRecord, messageOf, parseJson, WorkingFolder, type Logger } from '@conclave/core'
+import {
+  isRecord,
+  messageOf,
+  movePath,
+  parseJson,
+  realPathOf,
+  WorkingFolder,
+  type Logger,
+} from '@conclave/core'
 import type { FullRestart } from '../../base/znodes/restart-record.ts'
 import { agentParts, type AgentOptions, type CommandAgentOptions } from '../agent-options.ts'
-import { haveSameVariables, type Release } from '../supervisor/release.ts'
+import type { Recipe, Release } from '../supervisor/release.ts'
 import { isCommand } from './node-process.ts'
 
 const MAX_REJECTED = 20
@@ -17,22 +25,31 @@ interface Memory {
 
 /** Reads releases from this host's disk. It never copies or changes their files. */
 export class ReleaseFiles {
-  readonly folder = new WorkingFolder()
+  folder: WorkingFolder
   readonly #options: AgentOptions | CommandAgentOptions
   readonly #logger: Logger
-  /** The variables at the agent's start. */
-  readonly #variables: Release['variables']
-  readonly #hasLink = this.folder.path !== process.cwd()
+  readonly #hasLink: boolean
   readonly #memoryFile: string | undefined
+  /** The latest recipe that could be read. */
+  #recipe: Recipe
+  /** The recipe in the folder of the last good release, if the agent starts while a rejected release is on disk. */
+  #goodRecipe: Recipe | undefined
 
   constructor(options: AgentOptions | CommandAgentOptions, cluster: string, logger: Logger) {
-    const { rollback = false, name = '' } = options
-    const key = createHash('sha256').update([cluster, name, this.folder.path].join('\n')).digest('hex')
+    const { rollback = false, name = '', recipes } = options
     this.#options = options
     this.#logger = logger
-    this.#variables = options.readVariables?.() ?? {}
+    this.#recipe = recipes?.first ?? { variables: {} }
+    this.folder = new WorkingFolder(this.#recipe.folder)
+    this.#hasLink = this.folder.path !== realPathOf(this.folder.path)
+    const key = createHash('sha256').update([cluster, name, this.folder.path].join('\n')).digest('hex')
     if (rollback && agentParts !== undefined)
       this.#memoryFile = join(agentParts.stateFolder(), `${key.slice(0, 16)}.json`)
+  }
+
+  /** How to run the files on disk. */
+  get recipe(): Recipe {
+    return this.#recipe
   }
 
   /**
@@ -46,8 +63,7 @@ export class ReleaseFiles {
 
   /** The files that the working folder's name leads to now. */
   onDisk(): Release {
-    const { path } = this.folder
-    return this.#releaseAt(existsSync(path) ? realpathSync(path) : path)
+    return this.#releaseAt(realPathOf(this.folder.path), this.#recipe)
   }
 
   /** Whether the release's folder still exists. */
@@ -55,23 +71,32 @@ export class ReleaseFiles {
     return existsSync(path)
   }
 
-  /** Returns the release for a restart, or the reason why there is none. */
-  resolve(): { readonly release: Release | string; readonly warnings: readonly string[] } {
-    const { rollback = false, readVariables } = this.#options
-    const release = this.onDisk()
-    let reread: Release | string
+  /** Returns the release for a restart, or the reason why there is none. Never rejects. */
+  async resolve(): Promise<{ readonly release: Release | string; readonly warnings: readonly string[] }> {
+    const { rollback = false, recipes } = this.#options
+    const warnings: string[] = []
     try {
-      reread = { ...release, variables: readVariables?.() ?? {} }
+      this.#recipe =
+        (await recipes?.read({ relocate: path => path, warn: text => warnings.push(text) })) ?? this.#recipe
     } catch (error) {
-      reread = messageOf(error)
+      return { release: messageOf(error), warnings }
     }
-    if (rollback && !existsSync(release.path))
-      return { release: `the working folder ${release.path} does not exist`, warnings: [] }
-    if (rollback) return { release: reread, warnings: this.#unpinnedWords(release) }
-    if (typeof reread !== 'string' && haveSameVariables(release, reread)) return { release, warnings: [] }
-    const warning =
-      'an --env-file has changed, but the replicas keep its old values; only --rollback rereads it'
-    return { release, warnings: [warning] }
+    const { folder = this.folder.path } = this.#recipe
+    if (folder !== this.folder.path) this.folder = new WorkingFolder(folder)
+    const release = this.onDisk()
+    if (!rollback) return { release, warnings }
+    if (!this.has(release)) return { release: `the working folder ${release.path} does not exist`, warnings }
+    return { release, warnings: [...warnings, ...this.#unpinnedWords(release)] }
+  }
+
+  /** Call this before `first`. It reads the recipe of the last good release, in case that release must run. */
+  async prepare(): Promise<void> {
+    const { path } = this.onDisk()
+    const { good = path, rejected } = this.#recall()
+    if (!rejected.includes(path)) return
+    const [from, to] = withoutCommonEnd(path, good)
+    const relocate = (file: string): string => movePath(file, from, to)
+    this.#goodRecipe = await this.#options.recipes?.read({ relocate, warn: () => {} }).catch(() => undefined)
   }
 
   /** Chooses the release for the agent's start. It avoids a rejected folder, unless the fleet has since committed it. */
@@ -88,7 +113,7 @@ export class ReleaseFiles {
           'the release on disk was rejected, so the agent starts the last good release',
           fields,
         )
-        return this.#releaseAt(good)
+        return this.#releaseAt(good, this.#goodRecipe ?? this.#recipe)
       }
       this.#logger.log(
         'warn',
@@ -135,16 +160,35 @@ export class ReleaseFiles {
     return { rejected: [] }
   }
 
-  #releaseAt(path: string): Release {
-    return { path, variables: this.#variables, info: { folder: basename(path) } }
+  #releaseAt(path: string, { variables, command, conventions }: Recipe): Release {
+    const link = this.folder.path
+    return {
+      path,
+      variables,
+      command: command?.map(word => movePath(word, link, path)),
+      conventions,
+      info: { folder: basename(targetOf(link, path)) },
+    }
   }
 
   /** An absolute path through the link leads to the newest files, whichever release is pinned. */
-  #unpinnedWords({ path }: Release): readonly string[] {
+  #unpinnedWords({ path, command }: Release): readonly string[] {
     const link = this.folder.path
-    const words = isCommand(this.#options) && link !== path ? this.#options.command : []
+    const words = isCommand(this.#options) && link !== path ? (command ?? this.#options.command) : []
     return words.some(word => word.includes(link + sep) || word.endsWith(link))
       ? [`the command names a path through ${link}, which defeats a rollback; use a relative path`]
       : []
   }
+}
+
+/** Removes the last names of two paths as long as they are equal. */
+function withoutCommonEnd(a: string, b: string): readonly [string, string] {
+  const isShared = a !== b && basename(a) === basename(b) && basename(a) !== ''
+  return isShared ? withoutCommonEnd(dirname(a), dirname(b)) : [a, b]
+}
+
+/** Returns the folder that the last link in `name` leads to, such as `releases/v2` for `current/api`. `path` is the real path. */
+function targetOf(name: string, path: string): string {
+  const [link, target] = withoutCommonEnd(name, path)
+  return lstatSync(link, { throwIfNoEntry: false })?.isSymbolicLink() === true ? target : path
 }

@@ -13,7 +13,7 @@ import {
 import { HealthMonitor } from '@conclave/discovery'
 import type { AgentMessage } from '../agent-messages.ts'
 import type { AgentOptions, CommandAgentOptions } from '../agent-options.ts'
-import type { Release } from '../supervisor/release.ts'
+import type { Recipe, Release } from '../supervisor/release.ts'
 import type { ReplicaEvent } from '../supervisor/replica-events.ts'
 import type { ReplicaMachine } from '../supervisor/replica-machine.ts'
 import { CHANNEL, type Sender } from '../supervisor/replica-reports.ts'
@@ -22,6 +22,7 @@ import { AnswerProbe } from './answer-probe.ts'
 import type { ReleaseFiles } from './release-files.ts'
 import type { ReplicaPorts } from './replica-ports.ts'
 import { ReplicaSessions } from './replica-sessions.ts'
+import { fixedPortAt, variablesAt } from './replica-variables.ts'
 
 /** What all replicas of an agent share. */
 export interface ProcessContext {
@@ -48,6 +49,8 @@ export class ReplicaProcess {
   readonly #answers = new AnswerProbe()
   readonly #spawned = deferred()
   #port: number | undefined
+  /** A listener on the replica's fixed port may be another program. */
+  #isPortShared = false
   #links: AgentLinks | undefined
   #monitor: HealthMonitor | undefined
   #process: NodeProcess | undefined
@@ -78,9 +81,15 @@ export class ReplicaProcess {
 
   /** Resolves when all processes have ended. Never rejects. */
   async run(): NodeProcess['ended'] {
-    const { options, platform, ports } = this.#context
+    const { options, platform, ports, files, findListener } = this.#context
+    let taken: number | undefined
     try {
-      const port = (this.#port = await ports.take())
+      const cwd = this.#pinnedFolder()
+      const recipe = cwd === undefined ? files.recipe : this.#replica.release!
+      const fixed = fixedPortAt(this.#replica.place, recipe)
+      const port = (this.#port = fixed ?? (taken = await ports.take()))
+      if (fixed !== undefined)
+        this.#isPortShared = recipe.conventions?.port === 'shared' || (await findListener(port)) !== undefined
       const links = (this.#links = await acceptAgentLinks({
         onMessage: (message, thread) => this.#onMessage(message as AgentMessage, thread),
         onClose: thread => {
@@ -91,13 +100,14 @@ export class ReplicaProcess {
       const health = await options.health?.({ place: this.#replica.place, port })
       this.#monitor = health && new HealthMonitor(platform, health)
       if (this.#isEnding) return { exit: { code: null, signal: 'SIGTERM' }, hasSurvivors: false }
-      this.#process = this.#spawn(links)
+      this.#process = this.#spawn(links, recipe, cwd)
       this.#watch()
       this.#emit({
         type: 'spawned',
         pid: this.#process.family.child.pid,
         port,
         check: this.#monitor?.settings,
+        readyTimeoutMs: recipe.conventions?.readyTimeoutMs,
       })
       this.#spawned.resolve()
       return await this.#process.ended
@@ -107,13 +117,13 @@ export class ReplicaProcess {
       this.endWatch()
       this.#spawned.resolve()
       await this.#links?.close(LAST_MESSAGES_MS)
-      if (this.#port !== undefined) ports.free(this.#port)
+      if (taken !== undefined) ports.free(taken)
     }
   }
 
   async probe(): Promise<void> {
     const { findListener, options } = this.#context
-    const host = await findListener(this.#port!)
+    const host = this.#isPortShared ? undefined : await findListener(this.#port!)
     // Gunicorn listens before it loads the application, so only a response shows that the release works.
     const mustAnswer =
       options.rollback === true && options.listen !== undefined && this.#monitor === undefined
@@ -148,29 +158,34 @@ export class ReplicaProcess {
     this.#answers.close()
   }
 
-  #spawn(links: AgentLinks): NodeProcess {
+  #spawn(links: AgentLinks, recipe: Omit<Recipe, 'folder'>, cwd: string | undefined): NodeProcess {
     const { options, cluster, platform, files } = this.#context
     const { connect, sessionTimeoutMs, name } = options
-    const { place, release } = this.#replica
-    const cwd = this.#pinnedFolder()
-    return new NodeProcess(options, {
+    const { place } = this.#replica
+    const { command, conventions } = recipe
+    const assignsPort = isCommand(options) && (conventions?.port ?? 'assigned') === 'assigned'
+    const pwd = cwd ?? files.recipe.folder
+    return new NodeProcess(command === undefined ? options : { command, env: options.env }, {
       clock: platform.clock,
       folder: files.folder,
       cwd,
       variables: {
-        ...release?.variables,
-        ...(cwd !== undefined && { PWD: cwd }),
+        ...variablesAt(place, recipe),
+        ...(pwd !== undefined && { PWD: pwd }),
         ...(typeof connect === 'string' && { CONCLAVE_CONNECT: connect }),
         ...(sessionTimeoutMs !== undefined && { CONCLAVE_SESSION_TIMEOUT: `${sessionTimeoutMs}ms` }),
         CONCLAVE_CLUSTER: cluster,
         CONCLAVE_COPY: String(place),
         CONCLAVE_PORT: String(this.#port),
         // A module may use a `PORT` that it inherits.
-        ...(isCommand(options) && { PORT: String(this.#port) }),
+        ...(assignsPort && { PORT: String(this.#port) }),
         [AGENT_LINK_VARIABLE]: links.address,
         [AGENT_VERDICTS_VARIABLE]: '1',
       },
       label: name && `${name}.${place}`,
+      tapOutput: pid => options.tapOutput?.({ place, pid }),
+      conventions,
+      onReady: () => this.#emit({ type: 'signalled' }),
       askByLink: () => links.askToEnd(),
       onMessage: message => this.#onMessage(message, this),
     })

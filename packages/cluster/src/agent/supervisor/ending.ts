@@ -18,8 +18,8 @@ export function endingAfter(
   nodeProblem: string | undefined,
 ): Ending {
   if (ending === undefined) return { problem: nodeProblem ?? describeExit(exit), isDismissed: false, exit }
-  // A shell reports SIGTERM as exit code 143.
-  const isGraceful = exit.code === 0 || exit.code === 143 || exit.signal === 'SIGTERM'
+  // A shell reports SIGINT as exit code 130, and SIGTERM as 143.
+  const isGraceful = [0, 130, 143, 'SIGINT', 'SIGTERM'].includes(exit.signal ?? exit.code ?? '')
   return { ...ending, problem: ending.problem ?? (isGraceful ? undefined : describeExit(exit)), exit }
 }
 

@@ -4,7 +4,7 @@
 import { assert, type Machine } from '@conclave/core'
 import type { RolloutInfo } from '../../base/members/agent-record.ts'
 import { describeRelease } from '../../operations/fleet/releases.ts'
-import { haveSameVariables, type Release } from './release.ts'
+import { haveSameRecipe, type Release } from './release.ts'
 import { MixedReleases, type FleetReleases } from './mixed-releases.ts'
 import type { ReplicaMachine } from './replica-machine.ts'
 import type { ReplicaTable } from './replica-table.ts'
@@ -323,15 +323,15 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
     const [good, release] = [this.good!, restart.release!]
     if (restart.folder !== undefined) this.#whyBehind = `this host has failed to catch up: ${restart.failure}`
     const isInPlace = good.path === release.path
-    const hasSameVariables = haveSameVariables(good, release)
+    const hasSameRecipe = haveSameRecipe(good, release)
     if (isInPlace)
       restart.warnings.push(
-        hasSameVariables
+        hasSameRecipe
           ? `the code was changed in place, so it cannot be rolled back, and only variables could be; ${OWN_FOLDER}`
           : 'only the variables could be rolled back, because both releases have the same folder',
       )
     const answer = isInPlace ? [this.#answer(restart)] : []
-    if (isInPlace && hasSameVariables) return [...answer, ...this.#settle(restart)]
+    if (isInPlace && hasSameRecipe) return [...answer, ...this.#settle(restart)]
     restart.phase = 'rollingBack'
     return [...answer, { type: 'rollingBack', to: good, failure: restart.failure! }, this.#convergeOn(good)]
   }

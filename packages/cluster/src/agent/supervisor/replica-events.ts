@@ -15,7 +15,11 @@ export type ReplicaEvent =
       readonly pid: number | undefined
       readonly port: number
       readonly check: CheckSettings | undefined
+      /** See `Conventions.readyTimeoutMs`. */
+      readonly readyTimeoutMs?: number | undefined
     }
+  /** The process has sent `ready` over its IPC channel. */
+  | { readonly type: 'signalled' }
   | { readonly type: 'reported'; readonly report: ReplicaReport; readonly sender: Sender }
   | { readonly type: 'senderEnded'; readonly sender: Sender }
   /** The agent's check has run. `isHealthy` applies the check's thresholds, and `problem` is the latest result alone. */

@@ -25,6 +25,8 @@ export interface ReplicaContext {
   /** How far a replica without a check must get. */
   expectedStage(): Stage
   hasServers(): boolean
+  /** Whether any replica of the agent has sent `ready`. Many files ask for that message although their app never sends it. */
+  sendsReady(): boolean
   /** Whether the replica replaces one that has worked, and no replica of the host is up. */
   isLastResort(): boolean
 }
@@ -55,6 +57,7 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
   endpoint: Endpoint | undefined
   stage: Stage = Stage.runs
   wasUp = false
+  hasSignalled = false
   /** A replica that is not installed runs beside the replica of its place, and gets no requests from the stable port. */
   isInstalled = false
   /** `undefined` before the first sample, and without a limit. */
@@ -70,6 +73,8 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
   #start: { limitMs: number; ageMs: number; spentMs: number; pauseMs: number } | undefined
   #health: { readonly isHealthy: boolean; readonly problem: string | undefined } | undefined
   #failedChecks = 0
+  /** The age of the start, which stays when the start has ended. */
+  #ageMs = 0
   #hasSettled = false
   #isMute = false
   #isCrowded = false
@@ -143,11 +148,19 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
   #handle(event: ReplicaEvent, nowMs: number): void {
     switch (event.type) {
       case 'spawned':
-        this.process = { pid: event.pid, port: event.port, check: event.check }
+        this.process = {
+          pid: event.pid,
+          port: event.port,
+          check: event.check,
+          readyTimeoutMs: event.readyTimeoutMs,
+        }
         if (event.check !== undefined) this.#health = { isHealthy: false, problem: undefined }
         if (this.ending !== undefined) return
         this.#start = { limitMs: this.#context.startTimeout.ms, ageMs: 0, spentMs: 0, pauseMs: 0 }
         return this.#pauseStart(Math.min(this.#times.firstProbeMs, this.#start.limitMs), nowMs)
+      case 'signalled':
+        this.hasSignalled = this.process?.readyTimeoutMs !== undefined
+        return this.#reach(Stage.runs)
       case 'reported':
         return this.#onReport(event.report, event.sender, nowMs)
       case 'senderEnded':
@@ -295,7 +308,7 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
   /** Adds up pauses instead of reading the clock, so that a suspended machine does not time its replicas out. */
   #probeStart(nowMs: number): void {
     const start = this.#start!
-    start.ageMs += start.pauseMs
+    this.#ageMs = start.ageMs += start.pauseMs
     // Without servers, another replica would get no further.
     if (this.#context.hasServers()) start.spentMs += start.pauseMs
     if (this.#lacksEndpoint || (this.stage < Stage.listens && !this.reports.hasJoiner))
@@ -345,14 +358,21 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
     return this.#context.settings.hasStablePort && this.endpoint === undefined
   }
 
+  get #owesSignal(): boolean {
+    const timeoutMs = this.process?.readyTimeoutMs
+    if (timeoutMs === undefined || this.hasSignalled) return false
+    return this.#context.sendsReady() || this.#ageMs < timeoutMs
+  }
+
   #whyNotUp(): string | undefined {
     if (this.#isMute) return 'it listens, but does not answer HEAD /'
     if (this.#lacksEndpoint) return `it does not listen on port ${this.process!.port}, which it got in PORT`
+    if (this.#owesSignal) return "it has not sent 'ready', which wait_ready asks for"
     return whyNotUp({
       stage: this.stage,
       expected: this.#context.expectedStage(),
       isJoining: this.reports.hasJoiner && this.reports.member === undefined,
-      hasSettled: this.#hasSettled,
+      hasSettled: this.#hasSettled || this.hasSignalled,
       health: this.#health,
     })
   }

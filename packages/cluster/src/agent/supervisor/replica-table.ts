@@ -53,6 +53,7 @@ export class ReplicaTable {
   /** Whether this host holds the fleet's lock for stopping a replica. */
   hasTurn = false
   #launches = 0
+  #sendsReady = false
 
   constructor(settings: SupervisorSettings) {
     this.settings = settings
@@ -107,6 +108,7 @@ export class ReplicaTable {
       startTimeout: mayHang ? new StartTimeout(startTimeout.ms) : startTimeout,
       expectedStage: () => Math.max(atLeast, learned, this.#sharedStage()) as Stage,
       hasServers: () => this.hasServers,
+      sendsReady: () => this.#sendsReady,
       isLastResort: () =>
         lastUp !== undefined && replica.isInstalled && !this.wanted.some(({ isUp }) => isUp),
     })
@@ -125,6 +127,7 @@ export class ReplicaTable {
 
   /** Notes how far the replica of a place has got. Returns whether it has just come up. */
   learnFrom(replica: ReplicaMachine): boolean {
+    this.#sendsReady ||= replica.hasSignalled
     const place = this.placeOf(replica)
     if (place === undefined || !replica.wasUp) return false
     const isNew = place.lastUp !== replica

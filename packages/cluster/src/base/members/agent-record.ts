@@ -92,6 +92,8 @@ export interface AgentRecord {
   readonly rollsBack?: boolean | undefined
   /** Present while a restart or a rollback runs on this host. */
   readonly rollout?: RolloutInfo | undefined
+  /** The agent has seen that an operator has stopped its program. */
+  readonly isStopped?: boolean | undefined
 }
 
 /** A copy is named after one of its nodes. This is any other node of that copy, with the copy's name. */
@@ -145,7 +147,7 @@ export function decodeAgentRecord(data: Uint8Array | null): StoredAgent | undefi
 
 function agentOf(value: Readonly<Record<string, unknown>>): StoredAgent | undefined {
   const { host, pid, capacity, nodes, copies, furtherNodes, runsService, health, onlyServes } = value
-  const { rollsBack, rollout } = value
+  const { rollsBack, rollout, isStopped } = value
   const isAgent =
     typeof host === 'string' &&
     isCount(pid) &&
@@ -159,6 +161,7 @@ function agentOf(value: Readonly<Record<string, unknown>>): StoredAgent | undefi
     ...(isHealth(health) && { health }),
     ...(typeof rollsBack === 'boolean' && { rollsBack }),
     ...(isRollout(rollout) && { rollout }),
+    ...(isStopped === true && { isStopped }),
     ...(onlyServes === true && { onlyServes }),
     ...(Array.isArray(furtherNodes) && { furtherNodes: furtherNodes.filter(isFurtherNode) }),
   }

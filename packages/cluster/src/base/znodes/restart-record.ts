@@ -1,5 +1,5 @@
-// The committed restarts of one program, in a child of `fleet`. Only the caller of a restart writes it. Hubs of all releases let
-// agents read there, and releases up to 0.7.0 ignore it.
+// The committed restarts of one program, and whether it is stopped, in a child of `fleet`. Agents never write it. Hubs of all
+// releases let agents read there, and releases up to 0.7.0 ignore it.
 
 import { isRecord } from '@conclave/core'
 import type { ClusterLayout } from './layout.ts'
@@ -16,6 +16,8 @@ export interface RestartRecord {
   readonly last?: FullRestart | undefined
   /** Each host with the ID of its last committed restart, the most recent at the end. */
   readonly hosts: readonly (readonly [host: string, restartId: string])[]
+  /** An operator has stopped the program on all hosts. */
+  readonly isStopped?: true | undefined
 }
 
 export function restartRecordPath(layout: ClusterLayout, program: string | undefined): string {
@@ -25,12 +27,13 @@ export function restartRecordPath(layout: ClusterLayout, program: string | undef
 /** A missing or damaged record has no restarts. Throws `NewerFormatError`. */
 export function decodeRestartRecord(data: Uint8Array | null | undefined, path: string): RestartRecord {
   const value = decodeRecord(data ?? null, path)
-  const { last, hosts } = isRecord(value) ? value : {}
+  const { last, hosts, isStopped } = isRecord(value) ? value : {}
   const { id, folder } = isRecord(last) ? last : {}
   return {
     last:
       typeof id === 'string' ? { id, folder: typeof folder === 'string' ? folder : undefined } : undefined,
     hosts: Array.isArray(hosts) ? hosts.filter(isHostEntry) : [],
+    ...(isStopped === true && { isStopped }),
   }
 }
 

@@ -1,5 +1,5 @@
-// These checks need the store and the links between nodes, so a hub runs them for its clients. They read every stored
-// format, which applications need not load.
+// A hub runs these tools for its clients, because they need the store, the links between nodes, or the right to write. The checks
+// read every stored format, which applications need not load.
 
 import { hubOf, type ZooKeeper } from '@conclave/client'
 import type { Finding } from '../../operations/repair/find-damage.ts'
@@ -8,6 +8,8 @@ import {
   findSingleCopies as findOwnSingleCopies,
   type SingleCopies,
 } from '../../storage/values/single-copies.ts'
+import { ClusterLayout } from '../../base/znodes/layout.ts'
+import { storeStop } from '../../operations/fleet/stop-program.ts'
 import { fieldsInText } from '../../base/znodes/old-damage.ts'
 import { HubRequests, ONCE } from './hub-requests.ts'
 
@@ -61,4 +63,15 @@ export function findSingleCopies(
 ): Promise<readonly SingleCopies[] | undefined> {
   if (hubOf(zk) === undefined) return findOwnSingleCopies(zk, cluster)
   return new HubRequests(zk, cluster).ask('findSingleCopies', [])
+}
+
+/** Stops a named program on all hosts, or lets it run again. It does not wait for the agents. @internal */
+export function setProgramStopped(
+  zk: ZooKeeper,
+  cluster: string,
+  name: string,
+  isStopped: boolean,
+): Promise<void> {
+  if (hubOf(zk) === undefined) return storeStop({ zk, layout: new ClusterLayout(cluster) }, name, isStopped)
+  return new HubRequests(zk, cluster).ask('program.setStopped', [name, isStopped])
 }

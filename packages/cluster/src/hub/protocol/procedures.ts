@@ -91,6 +91,7 @@ export interface Procedures {
   /** A hub up to 0.6.0 would ignore a name in `scale` or `restart`, and act on the wrong copies. */
   'program.scale'(name: string, target: FleetTarget | null): void
   'program.restart'(name: string, ...options: Parameters<Procedures['restart']>): void
+  'program.setStopped'(name: string, isStopped: boolean): void
   rotateSecret(options: object): void
   'store.get'(options: object): StoreInfo
   'store.change'(command: (typeof STORE_COMMANDS)[number], options: object, url?: string): unknown

@@ -3,6 +3,7 @@ import { recordBackup } from '../../operations/backup/last-backup.ts'
 import type { Cluster } from '../../connect/cluster.ts'
 import type { ConnectedCluster } from '../../connect/connected-cluster.ts'
 import type { ResolvedConnection } from '../../connect/options.ts'
+import { storeStop } from '../../operations/fleet/stop-program.ts'
 import { findDamage } from '../../operations/repair/find-damage.ts'
 import { repairCluster } from '../../operations/repair/repair-cluster.ts'
 import { findSingleCopies } from '../../storage/values/single-copies.ts'
@@ -62,6 +63,7 @@ export function operatorHandlers({
     'program.scale': (_call, name, target) => cluster.scale(target, { name }),
     'program.restart': (call, name, options, id) =>
       cluster.restart({ ...options, name, ...restartOptionsOf(call, id) }),
+    'program.setStopped': (_call, name, isStopped) => storeStop(cluster.source, name, isStopped === true),
     rotateSecret: ({ signal }, options) => cluster.rotateSecret({ ...options, signal }),
     'store.get': ({ signal }, options) => cluster.store.get({ ...options, signal }),
     'store.change'({ signal }, given, options, url) {

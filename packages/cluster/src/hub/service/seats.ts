@@ -186,9 +186,12 @@ export class Seats {
 
 export function checkServedCluster({ cluster }: ClusterLayout, wanted: string): void {
   if (wanted !== cluster)
-    throw new ConclaveError(`there is no cluster '${wanted}': this hub serves the cluster '${cluster}'`, {
-      code: 'NO_CLUSTER',
-    })
+    throw new ConclaveError(
+      `there is no cluster '${wanted}': this hub serves the cluster '${cluster}'; to tell programs apart, use --name`,
+      {
+        code: 'NO_CLUSTER',
+      },
+    )
 }
 
 function keyOf({ sessionId, sessionPassword }: SharedSession): string {

@@ -12,6 +12,8 @@ export interface ProgramInfo extends ProgramHealth {
   readonly name: string | null
   /** `null`: each agent keeps its own number of copies. */
   readonly target: FleetTarget | null
+  /** An operator has stopped it on all hosts, with `conclave stop`. It keeps its target. */
+  readonly isStopped?: boolean | undefined
   /** The queues that a named target autoscales on. Absent until a copy has offered to run tasks. */
   readonly queues?: readonly string[] | undefined
   /** Up to 20 replicas that are up but do not count as ready, the unready ones first. Absent if there are none. */
@@ -40,6 +42,7 @@ export function programsOf(
   agents: readonly ListedAgent[],
   settings: FleetSettings,
   records: ReadonlyMap<string, ProgramRecord>,
+  isStopped: (name: string) => boolean = () => false,
 ): ProgramInfo[] {
   const names = [...new Set([...namesOf(agents), ...records.keys()])].sort()
   return [null, ...names].flatMap(name => {
@@ -60,8 +63,28 @@ export function programsOf(
       ...(notReady.length > 0 && { notReady }),
       ...(releases.length > 0 && { releases }),
       ...(rollout !== undefined && { rollout }),
+      ...(name !== null && isStopped(name) && stoppedState(own)),
     }
   })
+}
+
+/** Agents up to 0.7.0 do not know that a program can be stopped. */
+export function ignoresStop({ rollsBack }: ListedAgent): boolean {
+  return rollsBack === undefined
+}
+
+function stoppedState(agents: readonly ListedAgent[]): Partial<ProgramInfo> {
+  const old = agents.find(ignoresStop)
+  return {
+    isStopped: true,
+    desired: 0,
+    // The agents sample the usage only every few seconds.
+    ...(agents.every(({ copies }) => copies.every(({ pid }) => pid === undefined)) && {
+      memoryBytes: undefined,
+      cpu: undefined,
+    }),
+    problem: old && `it is stopped, but the agent on ${old.host} is older than 0.8.0, and keeps it running`,
+  }
 }
 
 /** Throws `UsageError` if a command without a name would reach no agent, although there are agents. */

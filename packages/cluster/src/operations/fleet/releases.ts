@@ -76,6 +76,7 @@ export function withRestart(
   const deployed = agents.flatMap(releasesOf).filter(({ restartId }) => restartId === id)
   const [folder, another] = new Set(deployed.map(release => release.folder))
   return {
+    ...record,
     last: isCanary ? record.last : { id, folder: another === undefined ? folder : undefined },
     hosts: [
       ...(isCanary ? others : others.slice(-MAX_ABSENT_HOSTS)),

@@ -59,6 +59,7 @@ class FleetRestart {
   readonly #program: string | undefined
   readonly #asked: ListedAgent[] = []
   readonly #warned = new Set<string>()
+  #wasStopped = false
   readonly #lost = new AbortController()
   /** Aborts with the caller's signal, and when the session ends. */
   readonly #signal: AbortSignal
@@ -119,6 +120,9 @@ class FleetRestart {
     if (present().some(isRollingBack)) this.#warn('the restart waits for the rollback of an earlier restart')
     await this.#watch.until(() => !present().some(isRollingBack), this.#signal)
     const record = await readRestartRecord(this.#znodes, this.#program, this.#signal)
+    this.#wasStopped = record.isStopped === true
+    if (this.#wasStopped)
+      this.#warn(`${this.#program} is stopped, so its new release gets no trial; 'conclave start' runs it`)
     if (this.#options.host === undefined)
       for (const host of absentHosts(record, present()))
         this.#warn(`${host} took part in an earlier restart, but has no agent now, so it misses this one`)
@@ -202,6 +206,8 @@ class FleetRestart {
       if (isCommitted(record, this.#id)) return true
       if (request === undefined || decodeRequest(request.data).id !== this.#id)
         throw restartFailed(LOST_SESSION)
+      if (record.isStopped && !this.#wasStopped)
+        throw restartFailed('the program was stopped during its restart')
       const data = encodeRecord(withRestart(record, { id: this.#id, isCanary: host !== undefined }, passed))
       if (version === undefined) await zk.ensurePath(layout.fleet)
       await zk.multi([
@@ -259,6 +265,8 @@ function chooseAgents(
     throw new UsageError(
       `no agent${where} runs the program '${name}'; the named programs${where} are: ${namesOf(onHost).join(', ') || 'none'}`,
     )
+  if (agents.length === 0 && host !== undefined && namesOf(all).includes(host))
+    throw new UsageError(`'${host}' is a program, not a host; write 'conclave restart --name ${host}'`)
   if (agents.length === 0) demandUnnamed('restart', onHost)
   if (agents.length === 0)
     throw new UsageError(

@@ -36,6 +36,7 @@ export function shareOf(
     agents,
     hasCandidates,
   } = state
+  if (state.restarts?.isStopped) return 0
   const isDrained = drained.includes(self.host)
   const hasNodes = self.copies.some(({ isNode }) => isNode)
   if (isDrained && hasCandidates && hasNodes && !plan.empty.includes(self.host)) return present

@@ -13,6 +13,7 @@ import {
   type FleetTarget,
 } from '../../base/znodes/fleet-records.ts'
 import { decodePrograms, programAt } from '../../base/znodes/program-records.ts'
+import { decodeRestartRecord, restartRecordPath } from '../../base/znodes/restart-record.ts'
 import { programsOf, type ProgramInfo } from '../fleet/programs.ts'
 import { isEmpty } from '../fleet/shares.ts'
 import { decodeJobRecord, isAboutJob, isActive, type JobRecord } from '../../jobs/job-record.ts'
@@ -153,6 +154,15 @@ export function statusOf(
     agents.map(completeAgent),
     { target, drained },
     decodePrograms(targets, error => refuse(messageOf(error))),
+    name => {
+      const path = restartRecordPath(layout, name)
+      try {
+        return decodeRestartRecord(cache.get(path)?.data, path).isStopped === true
+      } catch (error) {
+        refuse(messageOf(error))
+        return false
+      }
+    },
   )
   const status: ClusterStatus = {
     cluster,

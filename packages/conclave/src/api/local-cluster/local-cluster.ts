@@ -99,7 +99,15 @@ export interface LocalAgentOptions
     LocalClusterOptions,
     Pick<
       AgentSettings,
-      'healing' | 'failOpen' | 'rollback' | 'readVariables' | 'overlap' | 'name' | 'maxMemoryBytes' | 'listen'
+      | 'healing'
+      | 'failOpen'
+      | 'rollback'
+      | 'recipes'
+      | 'tapOutput'
+      | 'overlap'
+      | 'name'
+      | 'maxMemoryBytes'
+      | 'listen'
     > {
   /** Runs this program instead of nodes with `tasks`. */
   readonly command?: readonly string[] | undefined
@@ -153,16 +161,59 @@ export async function startLocalCluster(options: LocalClusterOptions): Promise<L
 
 /** See `startLocalCluster`. */
 export async function startLocalAgent(options: LocalAgentOptions): Promise<LocalCluster> {
+  const local = await createLocalAgent(options)
+  await startWithServer(
+    local,
+    signal => startUntilUp(local.agent, signal, options.onSlowStart),
+    options.signal,
+  )
+  return local
+}
+
+/** Runs `start` while the embedded server starts. After a failure, it closes the agent. */
+export async function startWithServer(
+  { connect, close }: LocalCluster,
+  start: (signal: AbortSignal) => Promise<void>,
+  given: AbortSignal | undefined,
+): Promise<void> {
+  const target = resolveTarget(connect)
+  const stopped = new AbortController()
+  const signal = AbortSignal.any([stopped.signal, ...(given === undefined ? [] : [given])])
+  // Resolve the server before the agent does. This reports an unusable folder at once, with the server's error message.
+  const serverUp = target instanceof EmbeddedEngine ? target.resolve(signal) : undefined
+  try {
+    await Promise.all([serverUp, start(signal)])
+  } catch (error) {
+    stopped.abort(error)
+    await close()
+    // If the server is just starting, wait for it. Then the caller can find and stop it.
+    await serverUp?.catch(() => {})
+    throw error
+  }
+}
+
+/** Returns the connect string of an agent's servers. An embedded server has its absolute path in it. */
+export function localConnectOf(
+  options: Pick<LocalClusterOptions, 'connect' | 'dataDir' | 'clientConfig'>,
+): string {
+  const { connect, dataDir, clientConfig } = options
+  const servers =
+    dataDir === undefined && clientConfig !== undefined ? readClientConfig(clientConfig).connect : undefined
+  if ((connect ?? dataDir ?? servers) === undefined) warnOfIgnoredVariable(options)
+  const target = resolveTarget(connect ?? servers ?? `embedded:${dataDir ?? ''}`)
+  return target instanceof EmbeddedEngine ? `embedded:${target.folder}` : (target as string)
+}
+
+/** Returns an agent that has not started. */
+export async function createLocalAgent(options: LocalAgentOptions): Promise<LocalCluster> {
   const folder = new WorkingFolder()
   if (options.connect !== undefined && options.dataDir !== undefined) {
     throw new UsageError('`connect` names the servers and `dataDir` starts one: pass only one of them')
   }
   const clientConfig = options.clientConfig === undefined ? undefined : folder.locate(options.clientConfig)
   const config = clientConfig === undefined ? {} : readClientConfig(clientConfig)
-  const servers = options.dataDir === undefined ? config.connect : undefined
-  if ((options.connect ?? options.dataDir ?? servers) === undefined) warnOfIgnoredVariable(options)
-  const target = resolveTarget(options.connect ?? servers ?? `embedded:${options.dataDir ?? ''}`)
-  const connect = target instanceof EmbeddedEngine ? `embedded:${target.folder}` : (target as string)
+  const connect = localConnectOf({ ...options, clientConfig })
+  const target = resolveTarget(connect)
   const cluster = options.cluster ?? 'default'
   const tasks = [options.tasks].flat()
   const nodes = options.nodes ?? 4
@@ -210,14 +261,10 @@ export async function startLocalAgent(options: LocalAgentOptions): Promise<Local
           command,
           graceMs: options.drainTimeoutMs,
           ports: options.ports,
-          health: await healthOfCopies(options, folder),
+          health: await healthOfCopies(options, new WorkingFolder(options.recipes?.first.folder)),
         }
   // The agent launches its copies before it has a server, and their failure could hide the cause.
   if (target instanceof EmbeddedEngine) await checkServerFolder(target.folder)
-  const stopped = new AbortController()
-  const signal = AbortSignal.any([stopped.signal, ...(options.signal === undefined ? [] : [options.signal])])
-  // Resolve the server before the agent does. This reports an unusable folder at once, with the server's error message.
-  const serverUp = target instanceof EmbeddedEngine ? target.resolve(signal) : undefined
   const agent = new Agent({
     ...config,
     connect: target,
@@ -232,7 +279,8 @@ export async function startLocalAgent(options: LocalAgentOptions): Promise<Local
     healing: options.healing,
     failOpen: options.failOpen,
     rollback: options.rollback,
-    readVariables: options.readVariables,
+    recipes: options.recipes,
+    tapOutput: options.tapOutput,
     overlap: options.overlap,
     name: options.name,
     maxMemoryBytes: options.maxMemoryBytes,
@@ -240,20 +288,11 @@ export async function startLocalAgent(options: LocalAgentOptions): Promise<Local
     logger: options.logger,
   })
   const close = (): Promise<void> => agent.close()
-  try {
-    await Promise.all([serverUp, startUntilUp(agent, signal, options.onSlowStart)])
-  } catch (error) {
-    stopped.abort(error)
-    await close()
-    // If the server is just starting, wait for it. Then the caller can find and stop it.
-    await serverUp?.catch(() => {})
-    throw error
-  }
   return { connect, cluster, agent, close, [Symbol.asyncDispose]: close }
 }
 
 /** A local cluster ignores the environment, because a test's stubs would otherwise run the tasks of a real cluster. */
-function warnOfIgnoredVariable({ clientConfig }: LocalClusterOptions): void {
+function warnOfIgnoredVariable({ clientConfig }: Pick<LocalClusterOptions, 'clientConfig'>): void {
   const names = clientConfig === undefined ? [CONNECT_VARIABLE, CLIENT_CONFIG_VARIABLE] : [CONNECT_VARIABLE]
   const name = names.find(each => variable(each))
   if (name === undefined || variable(name) === 'embedded:') return

@@ -10,6 +10,12 @@ export function prepareWindows(): void {
 }
 
 let windowsGroups: WindowsGroups | undefined
+let hidesWindows = false
+
+/** A detached process has no console, so Windows would open a window for each of its children. */
+export function hideWindows(): void {
+  hidesWindows = true
+}
 
 /** Each group is a job object. Its processes end with this process, and share its console, so Ctrl-C reaches them. */
 export class WindowsGroups implements ProcessGroups {
@@ -33,7 +39,11 @@ export class WindowsGroups implements ProcessGroups {
 
   spawn(command: string, args: readonly string[], options: SpawnOptions): ChildProcess {
     const launch = launchOf(find(command, options) ?? command, args, process.env)
-    return spawn(launch.file, launch.args, { ...options, windowsVerbatimArguments: launch.isVerbatim })
+    return spawn(launch.file, launch.args, {
+      windowsHide: hidesWindows,
+      ...options,
+      windowsVerbatimArguments: launch.isVerbatim,
+    })
   }
 
   open(start: (options: { readonly detached: boolean }) => ChildProcess): ChildProcess {

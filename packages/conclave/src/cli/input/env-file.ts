@@ -1,3 +1,7 @@
+import { basename, dirname, join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
+import type { RecipeSource } from '@conclave/cluster'
+import { realPathOf } from '@conclave/core'
 import { Option } from 'commander'
 import { readTextFile } from '../../api/text-file.ts'
 import { parseVariables } from './env-syntax.ts'
@@ -25,17 +29,47 @@ export function envFileOption(): Option {
   ).argParser(load)
 }
 
+/** The environment of this process before its files were read. */
+export function environmentWithoutFiles(environment: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+  return Object.fromEntries(Object.entries(environment).filter(([name]) => !own.has(name)))
+}
+
 /**
- * Returns a function that reads the files again. Its result overrides `process.env`, which still has the first values, so a variable
- * that has left the files is `undefined` in it.
+ * Reads the files again. The result overrides `process.env`, which still has the first values, so a variable that has left the
+ * files is `undefined` in it.
  */
-export function envFileReader(paths: readonly string[]): () => Record<string, string | undefined> {
-  return () => {
-    const variables = new Map<string, string | undefined>([...own].map(name => [name, undefined]))
-    for (const path of paths)
-      for (const [name, value] of parseVariables(readTextFile(path)))
-        if (own.has(name) || process.env[name] === undefined) variables.set(name, value)
-    for (const name of OPERATOR_VARIABLES) variables.delete(name)
-    return Object.fromEntries(variables)
+export function readEnvFiles(paths: readonly string[]): Record<string, string | undefined> {
+  const variables = new Map<string, string | undefined>([...own].map(name => [name, undefined]))
+  for (const path of paths)
+    for (const [name, value] of parseVariables(readTextFile(path)))
+      if (own.has(name) || process.env[name] === undefined) variables.set(name, value)
+  for (const name of OPERATOR_VARIABLES) variables.delete(name)
+  return Object.fromEntries(variables)
+}
+
+/** The recipes of a program that has no other files. Without `rollback`, they never change. */
+export function envFileRecipes(paths: readonly string[], rollback: boolean): RecipeSource {
+  const first = { variables: readEnvFiles(paths) }
+  const hasChanged = (): boolean => {
+    try {
+      return !isDeepStrictEqual(readEnvFiles(paths), first.variables)
+    } catch {
+      return true
+    }
   }
+  return {
+    first,
+    async read({ relocate, warn }) {
+      if (rollback) return { variables: readEnvFiles(paths.map(path => relocated(path, relocate))) }
+      if (hasChanged())
+        warn('an --env-file has changed, but the replicas keep its old values; only --rollback rereads it')
+      return first
+    },
+  }
+}
+
+/** Keeps the path as the user knows it, unless the file must be read from another release. */
+export function relocated(path: string, relocate: (path: string) => string): string {
+  const real = join(realPathOf(dirname(path)), basename(path))
+  return relocate(real) === real ? path : relocate(real)
 }

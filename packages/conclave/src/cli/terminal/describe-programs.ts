@@ -8,7 +8,7 @@ const COLUMNS: readonly Column<ProgramInfo>[] = [
   {
     title: 'READY',
     isNumber: true,
-    text: ({ ready, desired }) => `${ready}/${desired}`,
+    text: ({ ready, desired, isStopped }) => (isStopped ? 'stopped' : `${ready}/${desired}`),
     tone: ({ problem }) => (problem === undefined ? undefined : 'bad'),
   },
   { title: 'RESTARTS', isNumber: true, text: ({ restarts }) => String(restarts) },
@@ -36,7 +36,7 @@ export function describePrograms(programs: readonly ProgramInfo[]): readonly (Sh
     const { name, target, ready, desired, restarts, cpu } = program
     const parts = [
       `program  ${nameOfProgram(program)}`,
-      `${ready} of ${desired} ready`,
+      program.isStopped ? 'stopped' : `${ready} of ${desired} ready`,
       count(restarts, 'restart'),
       ...(cpu === undefined ? [] : [memoryOf(program), `${cpuOf(program)} CPU`]),
       ...(name === null || target === null

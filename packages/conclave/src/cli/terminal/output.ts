@@ -19,6 +19,14 @@ export function say(line: string): void {
 export function sayAt(level: LogLevel, line: string, fields?: LogFields): void {
   if (logsJson()) consoleLogger().log(level, line, fields)
   else process.stderr.write(`${forOneLine(line)}\n`)
+  listener?.(level, line)
+}
+
+let listener: ((level: LogLevel, line: string) => void) | undefined
+
+/** Also gives each message to this function. */
+export function onSay(next: typeof listener): void {
+  listener = next
 }
 
 /** Prints a message that begins with `Warning:`, or has that level in a JSON log. */
@@ -45,7 +53,9 @@ export function jsonLine(value: unknown): string {
 
 /** Formats a number with its noun: `1 task`, `2 tasks`. */
 export function count(number: number, noun: string): string {
-  return `${number.toLocaleString('en')} ${noun}${number === 1 ? '' : 's'}`
+  // Loading the locale takes a tenth of a short command's time.
+  const digits = Number.isInteger(number) && Math.abs(number) < 1_000 ? number : number.toLocaleString('en')
+  return `${digits} ${noun}${number === 1 ? '' : 's'}`
 }
 
 /** Formats the target size of a fleet: `4 nodes`, `2 to 20 nodes`. */

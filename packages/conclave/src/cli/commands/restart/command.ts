@@ -1,4 +1,6 @@
+import { codeOf, messageOf, nodeClock } from '@conclave/core'
 import { Command, Option } from 'commander'
+import { showFailure } from '../../agents/find-agents.ts'
 import { withCluster, type ClusterValues } from '../../connecting/with-cluster.ts'
 import { addConnectionOptions } from '../../input/connection-options.ts'
 import { clusterOption } from '../../input/options.ts'
@@ -27,7 +29,8 @@ export function restartCommand(): Command {
     .addHelpText(
       'after',
       `
-Deploy the new files to each host first. Ctrl-C stops the restart, and the remaining replicas keep running.
+Deploy the new files to each host first. An agent rereads its ecosystem file.
+Ctrl-C stops the restart, and the remaining replicas keep running.
 Under 'up --rollback', every host then restores the last good release, as it does after a failure.
 
 Examples:
@@ -47,13 +50,22 @@ async function restart(host: string | undefined, options: RestartValues, command
         "The restart is interrupted. Agents with --rollback roll back, and 'conclave status' shows what runs.",
       ),
     )
-    await cluster.restart({
+    const sinceMs = nodeClock.wallMs()
+    const restarting = cluster.restart({
       name: options.name,
       host,
       trialMs: options.trial,
       onHost,
       onWarning: warn,
       signal,
+    })
+    await restarting.catch(async (error: unknown) => {
+      const failedHost = /^on (\S+), (?!the restart has not begun|.*the agent has gone)/.exec(
+        messageOf(error),
+      )?.[1]
+      if (codeOf(error) === 'RESTART_FAILED' && failedHost !== undefined)
+        await showFailure(options, sinceMs, failedHost)
+      throw error
     })
     say('All copies are replaced, and healthy.')
   })

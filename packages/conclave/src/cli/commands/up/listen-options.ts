@@ -5,7 +5,7 @@ import { positiveDuration, wholeNumber } from '../../input/quantities.ts'
 
 export interface ListenValues {
   readonly listen?: Endpoint
-  readonly trustProxy?: true
+  readonly trustProxy?: boolean
   readonly maxPending?: number
   readonly maxConnections?: number
   readonly idleTimeout?: number

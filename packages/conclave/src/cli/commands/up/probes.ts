@@ -4,6 +4,22 @@ import { nodeClock, serveProbes, type Probes } from '@conclave/core'
 import type { NodeValues } from '../../input/node-options.ts'
 import { sayAt } from '../../terminal/output.ts'
 
+export type AgentProbes = Record<keyof Probes, () => boolean>
+
+/** Holds the probes of the agent, once it has started. */
+export interface ProbeSlot {
+  current: AgentProbes
+}
+
+/** Several agents are live and ready as long as one of them is, because a restart of the process would end them all. */
+export function probesOfAll(each: () => readonly AgentProbes[]): AgentProbes {
+  each()
+  return {
+    isLive: () => each().some(({ isLive }) => isLive()),
+    isReady: () => each().some(({ isReady }) => isReady()),
+  }
+}
+
 /** Serves the probes for all nodes of this machine together. The agent restarts single nodes by itself. */
 export async function serveAgentProbes(
   { healthPort: port, healthHost, host }: NodeValues,
@@ -19,11 +35,7 @@ export async function serveAgentProbes(
  * An agent is ready while it has servers and a healthy copy. It is not live if its copies have only failed for `patienceMs`
  * although it has servers. The cause may then be in the agent, such as an outdated variable. It keeps trying all the same.
  */
-export function probesOf(
-  agent: Agent,
-  zk: ZooKeeper,
-  patienceMs: number = 30_000,
-): Record<keyof Probes, () => boolean> {
+export function probesOf(agent: Agent, zk: ZooKeeper, patienceMs: number = 30_000): AgentProbes {
   let failures: { readonly sinceMs: number; readonly count: number } | undefined
   const isFailing = (): boolean =>
     zk.state === 'connected' && agent.size > 0 && agent.nodes().every(({ state }) => state !== 'up')

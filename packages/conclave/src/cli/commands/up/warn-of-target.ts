@@ -5,6 +5,7 @@ import { warn } from '../../terminal/output.ts'
 export async function warnOfTarget(
   cluster: Cluster,
   { name, nodes }: { readonly name?: string; readonly nodes: number },
+  setting: string = '-n',
 ): Promise<void> {
   const status = await cluster.status().catch(() => undefined)
   const target =
@@ -13,6 +14,6 @@ export async function warnOfTarget(
   const { min, max } = target
   const reset = `conclave scale${name === undefined ? '' : ` --name ${name}`} --reset`
   warn(
-    `the scaling target of ${min === max ? max : `${min} to ${max}`} for all machines takes precedence over -n ${nodes}; '${reset}' removes the target.`,
+    `the scaling target of ${min === max ? max : `${min} to ${max}`} for all machines takes precedence over ${setting} ${nodes}; '${reset}' removes the target.`,
   )
 }

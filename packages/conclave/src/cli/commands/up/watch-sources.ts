@@ -20,13 +20,18 @@ export interface Sources {
   readonly readVersion: () => Promise<string>
 }
 
-/** The source files below the folder, those that the command names, and the program itself. */
-export async function sourcesOf(command: readonly string[], folder: string): Promise<Sources> {
+/** The source files at or below the `watched` paths, those that the command names, and the program itself. */
+export async function sourcesOf(
+  command: readonly string[],
+  folder: string,
+  watched: readonly string[] = ['.'],
+): Promise<Sources> {
   const named = command
     .filter((word, index) => (index === 0 && word.includes('/')) || SOURCE.test(word))
     .map(word => resolve(folder, word))
   const readVersion = async (): Promise<string> => {
-    const paths = [...named, ...(await sourcesBelow(folder))].sort()
+    const below = await Promise.all(watched.map(path => sourcesBelow(resolve(folder, path))))
+    const paths = [...named, ...below.flat()].sort()
     const describe = (path: string): Promise<string> =>
       stat(path).then(
         ({ ino, size, mtimeMs }) => [path, ino, size, mtimeMs].join(),
@@ -38,7 +43,9 @@ export async function sourcesOf(command: readonly string[], folder: string): Pro
 }
 
 async function sourcesBelow(folder: string): Promise<string[]> {
-  const entries = await readdir(folder, { withFileTypes: true }).catch(() => [])
+  const entries = await readdir(folder, { withFileTypes: true }).catch(() => undefined)
+  // A watched path may be a file.
+  if (entries === undefined) return [folder]
   const found = entries
     .filter(({ name }) => !IGNORED.test(name))
     .map(async entry => {

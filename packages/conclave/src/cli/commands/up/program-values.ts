@@ -1,0 +1,36 @@
+import { definedOf } from '@conclave/core'
+import type { LocalAgentOptions } from '../../../api/local-cluster/local-cluster.ts'
+import type { NodeValues } from '../../input/node-options.ts'
+import { stablePortOf, type ListenValues } from './listen-options.ts'
+
+/** The settings of one program, from the flags of `up` or from an ecosystem file. */
+export interface ProgramValues
+  extends ListenValues, Pick<NodeValues, 'port' | 'check' | 'checkInterval' | 'drainTimeout'> {
+  /** In megabytes. */
+  readonly maxMemory?: number
+  readonly startTimeout?: number
+  readonly freezeTimeout?: number
+  readonly overlap: boolean
+  readonly failOpen?: boolean
+  readonly rollback?: boolean
+}
+
+/** Throws `UsageError`. */
+export function agentOptionsOf(
+  values: Partial<ProgramValues>,
+  hasProgram: boolean,
+): Partial<LocalAgentOptions> {
+  const { maxMemory, port: ports } = values
+  return {
+    listen: stablePortOf(values, hasProgram),
+    maxMemoryBytes: maxMemory && Math.ceil(maxMemory * 2 ** 20),
+    healing: definedOf({ startTimeoutMs: values.startTimeout, maxSilenceMs: values.freezeTimeout }),
+    overlap: values.overlap === false ? false : undefined,
+    failOpen: values.failOpen,
+    rollback: values.rollback,
+    ports: ports?.[0] === 0 ? undefined : ports,
+    drainTimeoutMs: values.drainTimeout,
+    checks: values.check,
+    checkIntervalMs: values.checkInterval,
+  }
+}

@@ -1,0 +1,55 @@
+import type { Agent, AgentNode } from '@conclave/cluster'
+import { duration, say, sayAt } from '../../terminal/output.ts'
+
+export interface Wording {
+  /** Names a replica that is up, and says where it listens. */
+  readonly up: (node: AgentNode) => string
+  /** Names a replica that has ended. `pid` is absent if it has never started. */
+  readonly ended: (place: number, pid: number | undefined) => string
+}
+
+export function nodeWording(hasProgram: boolean): Wording {
+  return {
+    up: ({ nodeId, pid, port, restarts }) =>
+      `${nodeId} is up (pid ${pid}${hasProgram ? `, port ${port}` : ''}${restarts === 0 ? '' : ', in the place of one that ended'})`,
+    ended: (_place, pid) => (pid === undefined ? 'A node' : `The node with pid ${pid}`),
+  }
+}
+
+/** Names replicas as their lines of output do. */
+export function appWording(name: string): Wording {
+  return {
+    up: ({ place, pid }) => `${name}.${place} is up (pid ${pid})`,
+    ended: (place, pid) => `${name}.${place}${pid === undefined ? '' : ` (pid ${pid})`}`,
+  }
+}
+
+/** Prints each start and each failure, until `interrupted` aborts. */
+export function tellOfReplicas(agent: Agent, wording: Wording, interrupted: AbortSignal): void {
+  const told = new Map<number, number | undefined>()
+  const tell = (node: AgentNode): void => {
+    if (node.state !== 'up' || told.get(node.place) === node.pid) return
+    told.set(node.place, node.pid)
+    say(wording.up(node))
+  }
+  agent.nodes().forEach(tell)
+  agent.on('node', tell)
+  agent.on('exited', ({ place, pid, problem, frozenForMs }) => {
+    if (interrupted.aborted || problem === undefined) return
+    const subject = wording.ended(place, pid)
+    if (frozenForMs === undefined)
+      sayAt('warn', `${subject} has ${pid === undefined ? 'failed' : 'ended'}: ${problem}`)
+    else
+      sayAt(
+        'warn',
+        `${subject} was killed, because it froze: its event loop stood still for ${duration(frozenForMs)}`,
+      )
+  })
+  agent.on('unusable', ({ message }) =>
+    sayAt('error', `A node cannot work and is not started again: ${message}`),
+  )
+}
+
+export function tellIfStopped(agent: Agent, name: string | undefined): void {
+  if (agent.isStopped) say(`${name} is stopped; 'conclave start --name ${name}' runs it.`)
+}

@@ -1,0 +1,68 @@
+import type { Agent } from '@conclave/cluster'
+import { nodeClock } from '@conclave/core'
+import { duration } from '../../terminal/output.ts'
+
+/** A start has failed when the replicas of one place have failed this often. */
+const MAX_FAILED_STARTS = 3
+const DEFAULT_START_TIMEOUT_MS = 30_000
+
+export interface NotReady {
+  readonly reason: string
+  /** The agent may still succeed, because the program is only slow, or waits for something else. */
+  readonly isSlow: boolean
+}
+
+/**
+ * Resolves when all replicas are ready, or with the reason why they are not. It waits for up to three start timeouts.
+ * `started` resolves when the agent knows how many replicas it should run.
+ */
+export function untilReady(
+  agent: Agent,
+  started: Promise<unknown>,
+  startTimeoutMs: number = DEFAULT_START_TIMEOUT_MS,
+): Promise<NotReady | undefined> {
+  const patienceMs = Math.min(MAX_FAILED_STARTS * startTimeoutMs + 10_000, 2 ** 31 - 1)
+  const failures = new Map<number, number>()
+  let lastProblem: string | undefined
+  let hasStarted = false
+  return new Promise(resolve => {
+    const finish = (outcome?: NotReady): void => {
+      timer.cancel()
+      for (const off of offs) off()
+      resolve(outcome)
+    }
+    const check = (): void => {
+      const ready = agent.nodes().filter(({ state, problem }) => state === 'up' && problem === undefined)
+      if (hasStarted && ready.length >= agent.size) finish()
+    }
+    const giveUp = (): void => {
+      const problem = agent.nodes().find(node => node.problem !== undefined)?.problem ?? lastProblem
+      const cause = hasStarted ? problem : 'the servers have not answered'
+      finish({
+        reason: `its replicas are not ready after ${duration(patienceMs)}${cause === undefined ? '' : `: ${cause}`}`,
+        isSlow: true,
+      })
+    }
+    const timer = nodeClock.setTimer(patienceMs, giveUp, { unref: true })
+    const offs = [
+      agent.on('node', check),
+      agent.on('exited', ({ place, problem }) => {
+        if (problem === undefined) return check()
+        lastProblem = problem
+        failures.set(place, (failures.get(place) ?? 0) + 1)
+        if (failures.get(place) === MAX_FAILED_STARTS)
+          finish({
+            reason: `a replica has failed ${MAX_FAILED_STARTS} times; the last time, ${problem}`,
+            isSlow: false,
+          })
+      }),
+    ]
+    started.then(
+      () => {
+        hasStarted = true
+        check()
+      },
+      () => finish({ reason: 'its agent has not started', isSlow: false }),
+    )
+  })
+}

@@ -1,0 +1,25 @@
+import { UsageError } from '@conclave/core'
+import type { Command } from 'commander'
+import type { ConnectionValues } from '../../input/connection-options.ts'
+import type { NodeValues } from '../../input/node-options.ts'
+import type { DashboardTrust } from '../../input/trust-option.ts'
+import type { ProgramValues } from './program-values.ts'
+
+export interface UpOptions extends ConnectionValues, NodeValues, ProgramValues {
+  readonly name?: string
+  readonly dataDir?: string
+  readonly nodes: number
+  readonly watch?: boolean
+  readonly detach?: true
+  readonly env?: string
+  readonly only?: readonly string[]
+  readonly dashboardTrust?: DashboardTrust
+}
+
+/** Returns `--connect` if it applies. Throws `UsageError` if the user gave `--data-dir` as well. */
+export function connectOf({ connect, dataDir }: UpOptions, command: Command): string | undefined {
+  if (dataDir === undefined || connect === undefined) return connect
+  // An option wins over the environment.
+  if (command.getOptionValueSource('connect') === 'env') return undefined
+  throw new UsageError('--connect names the servers and --data-dir starts one: give only one of them')
+}

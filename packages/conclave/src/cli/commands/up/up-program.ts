@@ -1,0 +1,196 @@
+import { hubOf, isHubUrl, withoutSecret } from '@conclave/client'
+import type { Cluster } from '@conclave/cluster'
+import { formatEndpoint, forShell, messageOf, WorkingFolder } from '@conclave/core'
+import type { Command } from 'commander'
+import { connectCluster } from '../../../api/connect.ts'
+import {
+  createLocalAgent,
+  localConnectOf,
+  locateModule,
+  startWithServer,
+  type LocalCluster,
+} from '../../../api/local-cluster/local-cluster.ts'
+import { nodeLogger, showNodeWarnings } from '../../../api/local-cluster/node-log.ts'
+import { startUntilUp } from '../../../api/local-cluster/start-until-up.ts'
+import type { Caller } from '../../agents/detach.ts'
+import { LocalPresence } from '../../agents/local-presence.ts'
+import { tellDashboard, tokensOfEnvironment } from '../../connecting/dashboard-access.ts'
+import { explainConnecting } from '../../connecting/explain-connecting.ts'
+import { reportOutages } from '../../connecting/report-outages.ts'
+import { auditLogger } from '../../input/access-options.ts'
+import { connectionOf } from '../../input/connection-options.ts'
+import { envFileRecipes } from '../../input/env-file.ts'
+import { verboseLogger } from '../../input/options.ts'
+import { parseTaskModules } from '../../input/task-modules.ts'
+import { aborted } from '../../interrupt.ts'
+import { hex, say, sayAt, warn } from '../../terminal/output.ts'
+import { probesOf, type ProbeSlot } from './probes.ts'
+import { agentOptionsOf } from './program-values.ts'
+import { nodeWording, tellIfStopped, tellOfReplicas } from './tell-of-replicas.ts'
+import { untilReady } from './until-ready.ts'
+import { connectOf, type UpOptions } from './up-options.ts'
+import { warnOfTarget } from './warn-of-target.ts'
+import { sourcesOf, watchSources } from './watch-sources.ts'
+import { loadTaskFiles, watchTasks } from './watch-tasks.ts'
+
+export interface UpContext {
+  readonly options: UpOptions
+  readonly command: Command
+  /** Set in a detached agent. */
+  readonly caller: Caller | undefined
+  readonly probes: ProbeSlot
+  readonly signal: AbortSignal
+}
+
+/** Runs one program, or without one the nodes of task modules, until the signal aborts. */
+export async function upProgram(program: readonly string[], context: UpContext): Promise<void> {
+  const { options, command, caller, signal } = context
+  const { name, dataDir, listen, maxMemory, failOpen, rollback } = options
+  const hasProgram = program.length > 0
+  const connect = connectOf(options, command)
+  const servers = dataDir === undefined ? connectionOf(options) : { connect: `embedded:${dataDir}` }
+  const folder = new WorkingFolder()
+  const tasks = parseTaskModules(options.tasks).map(url => locateModule(url, folder))
+  const running = await loadTaskFiles(tasks, signal)
+  const sources = hasProgram && options.watch === true ? await sourcesOf(program, folder.path) : undefined
+  showNodeWarnings('warn')
+  if (hasProgram) warnOfReplacedPort(options)
+  await using presence = await LocalPresence.open({
+    programs: name === undefined ? [] : [name],
+    folders: [folder.path],
+    connect: localConnectOf({ ...options, connect }),
+    cluster: options.cluster,
+    clientConfig: options.clientConfig && folder.locate(options.clientConfig),
+    log: caller?.log,
+    onOutput: caller?.onOutput,
+    isExclusive: caller !== undefined,
+  })
+  await using local = await createLocalAgent({
+    ...options,
+    ...agentOptionsOf(options, hasProgram),
+    command: hasProgram ? program : undefined,
+    recipes: envFileRecipes(
+      (options.envFile ?? []).map(file => folder.locate(file)),
+      rollback === true,
+    ),
+    tapOutput: presence.tapOf(name),
+    connect,
+    tasks,
+    sessionTimeoutMs: options.sessionTimeout,
+    maxTaskHeapMb: options.maxTaskHeap,
+    // These features report through the agent's log. `tellOfReplicas` covers the rest.
+    ...((name ?? listen ?? maxMemory ?? failOpen ?? rollback) !== undefined && nodeLogger()),
+    ...verboseLogger(command),
+  })
+  const { agent } = local
+  presence.watch(name, agent)
+  const onSlowStart = (problem: string): void => sayAt('warn', `A node starts again, because ${problem}`)
+  const starting = explainConnecting(
+    servers,
+    startWithServer(local, own => startUntilUp(agent, own, onSlowStart), signal),
+  )
+  const showFailure = (): void => caller?.showOutput(presence.failureOf(name))
+  const readiness = caller && untilReady(agent, starting, options.startTimeout)
+  const giveUp = (reason: string): void => {
+    sayAt('error', `conclave: ${name ?? 'the program'} has not started: ${reason}`)
+    showFailure()
+    caller?.release(false)
+  }
+  void readiness?.then(outcome => outcome?.isSlow && giveUp(outcome.reason))
+  await starting.catch((error: unknown) => {
+    showFailure()
+    throw error
+  })
+  tellOfReplicas(agent, nodeWording(hasProgram), signal)
+  tellIfStopped(agent, name)
+  if (listen !== undefined) say(`The program is at http://${formatEndpoint(listen)}`)
+  await using cluster = await observeCluster(local, context)
+  context.probes.current = probesOf(agent, cluster.zk, options.startTimeout)
+  void tellOfLeaders(cluster, signal)
+  void warnOfTarget(cluster, options)
+  tellHowToLook(local, context)
+  await using _dashboard = await serveDashboard(cluster, local, hasProgram, context)
+  void readiness?.then(outcome =>
+    outcome === undefined ? caller!.release(true) : outcome.isSlow || giveUp(outcome.reason),
+  )
+  if (sources !== undefined) await watchSources(agent, sources, signal)
+  else if (options.watch === true) await watchTasks(agent, { modules: tasks, running }, signal)
+  else await aborted(signal)
+}
+
+/** Opens the connection through which `up` follows its cluster. */
+export async function observeCluster(
+  { connect }: LocalCluster,
+  { options, signal }: UpContext,
+): Promise<Cluster> {
+  const cluster = await connectCluster({
+    ...connectionOf(options),
+    waitForRestart: true,
+    connect,
+    lead: false,
+    cluster: options.cluster,
+    signal,
+  })
+  if (hubOf(cluster.zk)?.grant?.scope === 'operate')
+    warn("the copies have the rights of an operator; give 'up' the URL of a secret with the scope work")
+  reportOutages(cluster.zk, signal)
+  return cluster
+}
+
+export function tellHowToLook({ connect }: LocalCluster, { options, caller }: UpContext): void {
+  const { cluster, clientConfig } = options
+  say(
+    `Cluster ${cluster} runs on ${withoutSecret(connect)}.${caller === undefined ? ' Ctrl-C ends it.' : ''} Look at it with`,
+  )
+  const config = clientConfig === undefined ? '' : ` --client-config ${forShell(clientConfig)}`
+  // A URL without its secret would not work.
+  const target = isHubUrl(connect) ? '"$CONCLAVE_CONNECT"' : forShell(withoutSecret(connect))
+  say(`  conclave status --connect ${target}${config} --cluster ${forShell(cluster)}`)
+}
+
+function warnOfReplacedPort({ listen }: UpOptions): void {
+  const port = process.env['PORT']
+  if (!port || port === String(listen?.port)) return
+  const advice = listen === undefined && /^\d+$/.test(port) ? `; add --listen ${port} to serve that port` : ''
+  warn(`each replica gets its own PORT, which replaces PORT=${port}${advice}`)
+}
+
+async function serveDashboard(
+  cluster: Cluster,
+  local: LocalCluster,
+  hasProgram: boolean,
+  { options, command, signal }: UpContext,
+): Promise<AsyncDisposable> {
+  const { startGateway } = await import('../../../api/gateway.ts')
+  const { historyOf } = await import('../../connecting/folder-history.ts')
+  const { nodeControls } = await import('../../../api/node-controls.ts')
+  const { lessons } = await import('../../../lessons/lessons.ts')
+  const controls = nodeControls(local.agent)
+  const canIsolate = !hasProgram && !isHubUrl(local.connect)
+  const experiments = lessons()
+  const gateway = await startGateway(cluster, {
+    controls: canIsolate ? controls : { ...controls, unavailable: controls.unavailable ?? ['isolate'] },
+    history: historyOf(local.connect, signal),
+    lessons: experiments,
+    tokens: tokensOfEnvironment(),
+    admitOwner: options.dashboardTrust !== 'nobody',
+    ...auditLogger(command),
+  })
+  tellDashboard(gateway)
+  return {
+    async [Symbol.asyncDispose]() {
+      await using _experiments = experiments
+      await gateway.close()
+    },
+  }
+}
+
+async function tellOfLeaders(cluster: Cluster, signal: AbortSignal): Promise<void> {
+  try {
+    for await (const leader of cluster.observeLeader(signal)) {
+      if (leader !== null) say(`${leader.nodeId} is the leader (fencing token ${hex(leader.fencingToken)})`)
+    }
+  } catch (error) {
+    if (!signal.aborted) sayAt('warn', `The leader cannot be told any more: ${messageOf(error)}`)
+  }
+}

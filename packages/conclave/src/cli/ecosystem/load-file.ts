@@ -1,0 +1,91 @@
+import { fork } from 'node:child_process'
+import { fileURLToPath } from 'node:url'
+import { messageOf, nodeClock, realPathOf, UsageError } from '@conclave/core'
+import { readTextFile } from '../../api/text-file.ts'
+import { builtModule } from '../../built-module.ts'
+import type { Evaluated, Evaluation } from './evaluate.ts'
+
+export const EVALUATION_TIMEOUT_MS = 30_000
+
+export interface LoadedFile {
+  readonly value: unknown
+  /** The variables that the file has set or removed while it was evaluated. */
+  readonly variables: Readonly<Record<string, string | undefined>>
+}
+
+/** Where and with which variables a file is evaluated. */
+export interface Surroundings {
+  readonly cwd: string
+  readonly env: NodeJS.ProcessEnv
+}
+
+export function isEcosystemFile(path: string): boolean {
+  return /\.(config\.[cm]?js|json|ya?ml)$/i.test(path)
+}
+
+/** Throws `UsageError` with the file's name. */
+export async function loadFile(path: string, surroundings: Surroundings): Promise<LoadedFile> {
+  const text = readTextFile(path)
+  if (text.trim() === '') throw new UsageError(`${path} is empty`)
+  if (/\.ya?ml$/i.test(path)) return { value: await parseYaml(path, text), variables: {} }
+  if (!/\.json$/i.test(path)) return evaluate(path, { path: realPathOf(path) }, surroundings)
+  try {
+    return { value: JSON.parse(text), variables: {} }
+  } catch {
+    // pm2 reads JSON as JavaScript, so many files have comments, single quotes or trailing commas.
+    return evaluate(path, { path, text }, surroundings)
+  }
+}
+
+async function parseYaml(path: string, text: string): Promise<unknown> {
+  const { parse } = await import('yaml')
+  try {
+    return parse(text, { merge: true, logLevel: 'error' })
+  } catch (error) {
+    throw new UsageError(`${path} is not valid YAML: ${messageOf(error).replace(/:?\n[^]*/, '')}`, error)
+  }
+}
+
+async function evaluate(name: string, request: Evaluation, { cwd, env }: Surroundings): Promise<LoadedFile> {
+  const child = fork(fileURLToPath(builtModule('program/evaluate')), {
+    cwd,
+    env,
+    execArgv: [],
+    stdio: ['ignore', 2, 2, 'ipc'],
+    ...{ windowsHide: true },
+  })
+  let timer: { cancel(): void } | undefined
+  const result = await new Promise<Evaluated>(resolve => {
+    timer = nodeClock.setTimer(EVALUATION_TIMEOUT_MS, () =>
+      resolve({ failure: `it has not finished within ${EVALUATION_TIMEOUT_MS / 1_000} s` }),
+    )
+    child
+      .on(
+        'message',
+        message =>
+          typeof message === 'string' && message.startsWith('{') && resolve(JSON.parse(message) as Evaluated),
+      )
+      .on('error', error => resolve({ failure: error.message }))
+      .on('close', (code, signal) =>
+        resolve({ failure: `it has ended its process (${signal ?? `exit code ${code}`})` }),
+      )
+      .send(request)
+  })
+  timer!.cancel()
+  child.kill('SIGKILL')
+  if ('failure' in result) {
+    const line = /^:(\d+)/.exec(result.stack?.split(request.path)[1] ?? '')?.[1]
+    const place = line === undefined ? '' : ` (line ${line})`
+    throw new UsageError(
+      `${name} cannot be loaded${place}: ${result.failure.replace(/\nRequire stack:[^]*/, '')}`,
+    )
+  }
+  const names = Object.keys({ ...env, ...result.variables })
+  const changed = names.filter(
+    each => env[each] !== result.variables[each] && !each.startsWith('NODE_CHANNEL_'),
+  )
+  return {
+    value: result.value,
+    variables: Object.fromEntries(changed.map(each => [each, result.variables[each]])),
+  }
+}
