@@ -43,6 +43,7 @@ export const NEEDS = {
   },
   'curator-and-kazoo': unpacked('peers', 'unpack-peers.sh'),
   shells: unpacked('shells', 'unpack-shells.sh'),
+  systemd: { ...unpacked('systemd', 'unpack-systemd.sh'), requires: 'Debian', canProvide: isDebian },
   // Ubuntu has apt-get, but ships Chromium only as a snap.
   browser: { ...unpacked('chromium', 'unpack-browser.sh'), requires: 'Debian', canProvide: isDebian },
   ...Object.fromEntries(TEST_PROGRAMS.map(name => [name, program(name)])),

@@ -70,6 +70,7 @@ export const PROGRAMS = {
   opentofu: { conda: ['opentofu'], isForTests: true },
   patroni: { debian: ['patroni', 'python3-consul', '^postgresql-(client-)?[0-9]+$'], isForTests: true },
   pg: { npm: ['pg@8.23.1'], isForTests: true },
+  pm2: { npm: ['pm2@7.0.4'], isForTests: true },
   postgres: { debian: ['^postgresql-[0-9]+$'], isForTests: true },
   prometheus: { conda: ['prometheus'], isForTests: true },
   // conda-forge's Prometheus lacks promtool, and Debian's cannot discover targets with Consul.

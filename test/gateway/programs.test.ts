@@ -55,6 +55,13 @@ test('programs - a crash loop shows in each view, and only an operator may act',
     })
   expect((await ask(monitor, '/programs/web/restart', 'POST')).status).toBe(403)
   expect((await ask(operator, '/programs/web/restart', 'POST')).status).toBe(409)
+  expect((await ask(monitor, '/programs/web/stop', 'POST')).status).toBe(403)
+  expect((await ask(operator, '/programs/web/stop', 'POST')).status).toBe(204)
+  await eventually(async () => {
+    const metrics = (await read(monitor, '/metrics')).split('\n')
+    expect(metrics).toContain('conclave_program_stopped{program="web"} 1')
+    return expect(metrics).toContain('conclave_program_failing{program="web"} 0')
+  })
 })
 
 test(
@@ -84,8 +91,16 @@ test(
     await picture.getByText('0 leads').waitFor()
     expect(await page.locator('.troubles p, .mark-dead').count()).toBe(0)
 
+    await picture.getByRole('button', { name: 'Stop' }).click()
+    await page.getByRole('button', { name: 'Stop the program' }).click()
+    await untilUp(0)
+    await picture.getByText(/^stopped, /).waitFor()
+    expect(await page.locator('.troubles p, .mark-dead').count()).toBe(0)
+    await picture.getByRole('button', { name: 'Start', exact: true }).click()
+    const started = await untilUp(2, copies)
+
     write('web.mjs', 'process.exit(3)')
-    process.kill(copies[0]!.pid!, 'SIGKILL')
+    process.kill(started[0]!.pid!, 'SIGKILL')
     await page.getByRole('heading', { name: 'web is failing' }).waitFor()
     await page.getByRole('region', { name: 'Troubles' }).getByText('exit code 3').waitFor()
     expect(await page.locator('.timeline .mark-dead').count()).toBeGreaterThan(0)

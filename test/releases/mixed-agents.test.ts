@@ -58,3 +58,19 @@ test.each([
   const status = conclave('status', oldCommand)
   expect([(await status.ended).code, status.stdout]).toEqual([0, expect.stringContaining('2 of 2 ready')])
 })
+
+test('mixed agents - stop refuses under a 0.7.0 agent, and one that joins later is a problem', async () => {
+  const old = { program: join(await builtRelease(RELEASES['0.7.0']), 'packages/conclave/bin/conclave.js') }
+  const { conclave, cluster, agent, untilUp } = await open()
+  await agent(['sleep', '600'], { name: 'web' })
+  expect((await conclave('stop web').ended).code).toBe(0)
+  conclave('up --name web -n 1 -- sleep 600', old)
+  await untilUp(1)
+  expect((await cluster.status()).programs).toMatchObject([
+    { isStopped: true, problem: expect.stringContaining('older than 0.8.0') },
+  ])
+  expect((await conclave('start web').ended).code).toBe(0)
+  await untilUp(2)
+  const stop = conclave('stop web')
+  expect([(await stop.ended).code, stop.stderr]).toEqual([2, expect.stringContaining('older than 0.8.0')])
+})

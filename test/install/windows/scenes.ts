@@ -124,6 +124,31 @@ await test('up and restart, behind npm', async context => {
   )
 })
 
+await test('an ecosystem file in the background, with logs and down', async context => {
+  const { run } = shellOf(context)
+  const app = {
+    script: 'detached.cjs',
+    instances: 1,
+    wait_ready: true,
+    shutdown_with_message: true,
+    env: { PORT: 21998 },
+  }
+  write([
+    ['ecosystem.config.cjs', `module.exports = ${JSON.stringify(app)}`],
+    [
+      'detached.cjs',
+      `require('http').createServer((_, response) => response.end(String(process.pid))).listen(process.env.PORT, '127.0.0.1', () => process.send('ready'))
+      process.on('message', text => { require('fs').writeFileSync('message', text); process.exit() })
+      console.log('has started')`,
+    ],
+  ])
+  assert.match(await run(['conclave', 'up', 'ecosystem.config.cjs', '--detach']), /runs in the background/)
+  const pid = Number(await (await fetch('http://127.0.0.1:21998')).text())
+  assert.match(await run(['conclave', 'logs']), /detached\.0 \| has started/)
+  assert.match(await run(['conclave', 'down']), /Ended the agent/)
+  assert.deepEqual([isAlive(pid), readFileSync('message', 'utf8')], [false, 'shutdown'])
+})
+
 await test('lock', async context => {
   const { start, run } = shellOf(context)
   const lock = ['conclave', 'lock', '/x', '--session-timeout', '20s', '--']

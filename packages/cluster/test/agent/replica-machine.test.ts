@@ -381,3 +381,23 @@ test.each([
     expect([script.views.nodes()[0]!.state, script.replicas.get(1)!.problem]).toEqual([state, 'no such file'])
   },
 )
+
+test("replica - waits for 'ready' until its timeout, and without a limit once a replica has sent it", () => {
+  const script = starting(PLAIN, 2)
+  const spawn = (id: number) => {
+    script.tell(id, { type: 'spawned', pid: id, port: id, check: undefined, readyTimeoutMs: 5_000 })
+    script.listening.add(id)
+  }
+  spawn(1)
+  script.wait(4_900)
+  expect(script.states[0]).toBe('1 starting')
+  script.wait(1_000)
+  expect(script.states[0]).toBe('1 ready')
+  script.tell(2, { type: 'spawned', pid: 2, port: 2, check: undefined, readyTimeoutMs: 5_000 })
+  script.tell(2, { type: 'signalled' })
+  expect(script.states[1]).toBe('2 ready')
+  script.scale(3)
+  spawn(3)
+  script.wait(31_000)
+  expect(script.replicas.get(3)!.problem).toMatch(/not up after 30000 ms: it has not sent 'ready'/)
+})
