@@ -9,6 +9,12 @@ import { providedProgram } from './provided-program.ts'
 import { APP, Site } from './site.ts'
 
 export const COPIES = 3
+/** These turn off both version checks, and the link to pm2's service. */
+export const PM2_OFFLINE = {
+  PM2_DISCRETE_MODE: 'true',
+  PM2_DISABLE_VERSION_CHECK: 'true',
+  PM2_NO_INTERACTION: 'true',
+}
 const run = promisify(execFile)
 
 /** Copies of the application behind one port. */
@@ -46,9 +52,7 @@ export async function startPm2(): Promise<Front> {
   installLibraries('program-peers', 'bench/programs/peers/package.json')
   const [port, site] = [await freePort(), new Site()]
   const home = site.pathOf('pm2')
-  // These turn off both version checks, and the link to pm2's service.
-  const offline = { PM2_DISCRETE_MODE: 'true', PM2_DISABLE_VERSION_CHECK: 'true', PM2_NO_INTERACTION: 'true' }
-  const env = { ...process.env, ...offline, PM2_HOME: home, PORT: String(port) }
+  const env = { ...process.env, ...PM2_OFFLINE, PM2_HOME: home, PORT: String(port) }
   const pm2 = (...args: string[]): Promise<unknown> =>
     run(process.execPath, [inCache('program-peers', 'node_modules/pm2/bin/pm2'), ...args], { env })
   await pm2('start', join(site.current, 'app.cjs'), '--name', 'web', '-i', String(COPIES))

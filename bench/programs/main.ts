@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { isStillRunning } from '@conclave/core'
 import { EmbeddedServerProcess, eventually } from '@conclave/testing'
 import { Choice, readArguments } from '../arguments.ts'
+import { measureDaily } from './daily.ts'
 import { COPIES, startBareProxy, startConclave, startHaproxy, startPm2, type Front } from './fronts.ts'
 import { failuresDuring, saturate, send, type Answer } from './loads.ts'
 import type { ReleaseKind } from './site.ts'
@@ -16,7 +17,7 @@ const OVERLOAD_CONNECTIONS = 2_000
 
 const ROWS = { cpu, restart, releases, kill, overload, freeze }
 const { rows, rounds, seconds } = readArguments('npm run bench -- programs', {
-  rows: new Choice(Object.keys(ROWS) as (keyof typeof ROWS)[]),
+  rows: new Choice(['daily', ...(Object.keys(ROWS) as (keyof typeof ROWS)[])] as const),
   rounds: 3,
   seconds: 5,
 })
@@ -102,12 +103,14 @@ function mediansOf(runs: readonly Figures[]): Figures {
   return Object.fromEntries(Object.keys(runs[0]!).map(name => [name, Math.round(median(name))]))
 }
 
+if (rows.includes('daily')) await measureDaily(rounds)
+const frontRows = rows.filter(row => row !== 'daily')
 const server = await EmbeddedServerProcess.start()
 const fronts: Front[] = []
 try {
-  for (const start of [startConclave, startPm2, startHaproxy, startBareProxy])
+  for (const start of frontRows.length === 0 ? [] : [startConclave, startPm2, startHaproxy, startBareProxy])
     fronts.push(await start(server.connectString))
-  for (const row of rows) {
+  for (const row of frontRows) {
     const contenders = fronts.filter(front => row === 'cpu' || front.restart !== undefined)
     const runs = new Map(contenders.map(front => [front, [] as Figures[]]))
     const count = row === 'freeze' ? 1 : rounds
