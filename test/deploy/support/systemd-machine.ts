@@ -20,6 +20,8 @@ export class SystemdMachine implements AsyncDisposable {
     this.#folder = folder
     execFileSync('cp', ['-a', realpathSync(IMAGE), folder])
     execFileSync('install', ['-D', realpathSync(process.execPath), this.pathOf('/usr/local/bin/node')])
+    // At a first boot, systemd would ask questions, and enable every unit.
+    this.write({ '/etc/machine-id': `${'1'.repeat(32)}\n` })
   }
 
   pathOf(path: string): string {
@@ -40,7 +42,7 @@ export class SystemdMachine implements AsyncDisposable {
     const nspawn = [
       `LD_LIBRARY_PATH=${libraries.map(name => join(IMAGE, 'usr/lib', name)).join(':')}`,
       `exec ${IMAGE}/usr/bin/systemd-nspawn --directory "$0" --machine shop --boot --private-network --register=no --keep-unit`,
-      '--console=pipe --resolv-conf=off --timezone=off --link-journal=no -- systemd.mask=systemd-firstboot.service systemd.mask=console-getty.service',
+      '--console=pipe --resolv-conf=off --timezone=off --link-journal=no -- systemd.mask=console-getty.service',
     ].join(' ')
     // nspawn keeps files below /run, which must not stay on this machine.
     const container = new TestProcess('unshare', [
@@ -73,7 +75,7 @@ export class SystemdMachine implements AsyncDisposable {
   }
 
   try(script: string, user: string = 'root'): Promise<Ended> {
-    const asUser = user === 'root' ? [] : ['setpriv', '--reuid', user, '--regid', user, '--clear-groups']
+    const asUser = user === 'root' ? [] : ['setpriv', '--reuid', user, '--regid', 'users', '--clear-groups']
     const home = user === 'root' ? '/root' : `/home/${user}`
     return runProcess([
       'nsenter',

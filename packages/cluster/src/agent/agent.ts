@@ -321,7 +321,7 @@ export class Agent {
     this.#onChange()
   }
 
-  /** Whether an operator has stopped the program on all hosts. @internal */
+  /** Whether an operator has stopped the program on all hosts, with `conclave stop`. */
   get isStopped(): boolean {
     return this.#isStopped
   }

@@ -1,6 +1,6 @@
 // Loading and compiling the modules takes most of a short command's time, and Node.js 20 has no compile cache. So the daily
 // commands run from `program/daily.cjs`, which has the command line in one file, with V8's code cache. That file cannot
-// import users' modules, and shares no classes with them. This module imports nothing of ours.
+// import users' modules, and shares no classes with them. This module imports no package.
 
 import { createHash } from 'node:crypto'
 import {
@@ -20,6 +20,7 @@ import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Script } from 'node:vm'
+import { isEcosystemFile } from './ecosystem/file-name.ts'
 
 const DAILY_COMMANDS = ['status', 'logs', 'restart', 'scale', 'stop', 'start', 'down']
 /** Each command has a file with its own functions. A user may also have two installations, or versions of Node.js. */
@@ -30,7 +31,7 @@ const DIGEST_BYTES = 20
 export function isDailyCommand([command = '', ...args]: readonly string[]): boolean {
   if ('bun' in process.versions || 'deno' in process.versions) return false
   if (command !== 'up') return DAILY_COMMANDS.includes(command)
-  return /^[^-].*\.(config\.[cm]?js|json|ya?ml)$/i.test(args[0] ?? '') && !args.includes('--')
+  return isEcosystemFile(args[0] ?? '') && !args.includes('--')
 }
 
 export function loadCachedProgram(command: string): { readonly run: () => Promise<void> } {

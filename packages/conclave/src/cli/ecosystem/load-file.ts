@@ -19,10 +19,6 @@ export interface Surroundings {
   readonly env: NodeJS.ProcessEnv
 }
 
-export function isEcosystemFile(path: string): boolean {
-  return /\.(config\.[cm]?js|json|ya?ml)$/i.test(path)
-}
-
 /** Throws `UsageError` with the file's name. */
 export async function loadFile(path: string, surroundings: Surroundings): Promise<LoadedFile> {
   const text = readTextFile(path)

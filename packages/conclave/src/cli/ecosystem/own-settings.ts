@@ -2,7 +2,7 @@
 
 import { messageOf } from '@conclave/core'
 import type { Option } from 'commander'
-import type { ProgramValues } from '../commands/up/program-values.ts'
+import type { ProgramValues } from '../input/program-values.ts'
 import type { Fields } from './app-fields.ts'
 
 const NAMES: readonly (keyof ProgramValues)[] = [

@@ -1,5 +1,5 @@
 import { UsageError } from '@conclave/core'
-import { isEcosystemFile } from '../ecosystem/load-file.ts'
+import { isEcosystemFile } from '../ecosystem/file-name.ts'
 
 /** What to do instead of pm2's commands. `NAME` stands for the word after the command. */
 const ANSWERS: readonly (readonly [commands: readonly string[], answer: string])[] = [

@@ -1,5 +1,6 @@
 import { UsageError } from '@conclave/core'
 import type { Command } from 'commander'
+import { isEcosystemFile } from '../ecosystem/file-name.ts'
 
 /** Lets a command take the name of a program as `--name web`, or as pm2 does, without the flag. */
 export function addProgramName(command: Command, description: string): Command {
@@ -10,7 +11,7 @@ export function addProgramName(command: Command, description: string): Command {
       const [word] = command.args
       if (word === undefined) return
       if (/[./\\]/.test(word) && command.name() === 'start') {
-        const form = /\.(config\.[cm]?js|json|ya?ml)$/i.test(word) ? word : `--name app -n 1 -- node ${word}`
+        const form = isEcosystemFile(word) ? word : `--name app -n 1 -- node ${word}`
         throw new UsageError(
           `'start' runs a stopped program again; for a new one, write 'conclave up --detach ${form}'`,
         )

@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import type { ConnectionValues } from '../../input/connection-options.ts'
 import type { NodeValues } from '../../input/node-options.ts'
 import type { DashboardTrust } from '../../input/trust-option.ts'
-import type { ProgramValues } from './program-values.ts'
+import type { ProgramValues } from '../../input/program-values.ts'
 
 export interface UpOptions extends ConnectionValues, NodeValues, ProgramValues {
   readonly name?: string

@@ -1,6 +1,6 @@
 import { definedOf } from '@conclave/core'
-import type { LocalAgentOptions } from '../../../api/local-cluster/local-cluster.ts'
-import type { NodeValues } from '../../input/node-options.ts'
+import type { LocalAgentOptions } from '../../api/local-cluster/local-cluster.ts'
+import type { NodeValues } from './node-options.ts'
 import { stablePortOf, type ListenValues } from './listen-options.ts'
 
 /** The settings of one program, from the flags of `up` or from an ecosystem file. */

@@ -3,17 +3,6 @@ import type { ClusterStatus } from '@conclave/cluster'
 /** A start has failed after this many new failures. */
 const MAX_FAILURES = 3
 
-/** The hosts whose agents have not yet seen the stop, or still have a process of the program. */
-export function runningHosts({ agents }: ClusterStatus, name: string): readonly string[] {
-  return agents
-    .filter(
-      ({ program, isStopped, copies = [] }) =>
-        program === name &&
-        (!isStopped || copies.some(({ state }) => state !== 'down' && state !== 'drained')),
-    )
-    .map(({ host }) => host)
-}
-
 /** Returns `undefined` while the outcome of a start is open. */
 export function judgeStart(
   status: ClusterStatus,

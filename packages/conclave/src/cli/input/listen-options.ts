@@ -1,7 +1,7 @@
 import type { StablePortOptions } from '@conclave/cluster'
 import { UsageError, type Endpoint } from '@conclave/core'
 import { InvalidArgumentError, type Command } from 'commander'
-import { positiveDuration, wholeNumber } from '../../input/quantities.ts'
+import { positiveDuration, wholeNumber } from './quantities.ts'
 
 export interface ListenValues {
   readonly listen?: Endpoint

@@ -1,0 +1,3 @@
+export function isEcosystemFile(path: string): boolean {
+  return /^[^-].*\.(config\.[cm]?js|json|ya?ml)$/i.test(path)
+}
