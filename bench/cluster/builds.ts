@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -13,9 +14,22 @@ export const RELEASE = '3a6d54c'
 
 /** Builds a release from the history of this repository, as the tests do. */
 export async function buildRelease(release: string = RELEASE): Promise<Build> {
-  const builder = pathToFileURL(join(THIS_BUILD, 'scripts/releases.mjs')).href
-  const { builtRelease } = (await import(builder)) as { builtRelease: (commit: string) => Promise<Build> }
-  return builtRelease(release)
+  return (await importReleases()).builtRelease(release)
+}
+
+/** `source` is the version of a release, or the folder of a built checkout. */
+export async function findBuild(source: string): Promise<Build> {
+  const commit = (await importReleases()).RELEASES[source]
+  if (commit !== undefined) return buildRelease(commit)
+  if (existsSync(join(source, 'packages/conclave/dist'))) return resolve(source)
+  throw new Error(`${source} is neither the version of a release nor the folder of a built checkout`)
+}
+
+function importReleases(): Promise<{
+  readonly RELEASES: Readonly<Record<string, string>>
+  readonly builtRelease: (commit: string) => Promise<Build>
+}> {
+  return import(pathToFileURL(join(THIS_BUILD, 'scripts/releases.mjs')).href)
 }
 
 interface Packages {

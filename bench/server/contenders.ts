@@ -1,5 +1,7 @@
+import { basename } from 'node:path'
 import type { Endpoint } from '@conclave/core'
 import { ApacheZooKeeper, EmbeddedServerProcess } from '@conclave/testing'
+import { findBuild, importFrom } from '../cluster/builds.js'
 
 /**
  * `ApacheZooKeeper` starts quickly, but these options make it fast: all compilers, Java's usual collector on
@@ -29,3 +31,14 @@ export const CONTENDERS: readonly Contender[] = [
   { name: 'embedded', start: dataDir => EmbeddedServerProcess.start({ dataDir, env: ENVIRONMENT }) },
   { name: 'apache', start: dataDir => ApacheZooKeeper.start({ dataDir, javaOptions: JAVA_OPTIONS }) },
 ]
+
+/** The embedded server of another build. `source` is the version of a release, or the folder of a built checkout. */
+export function embeddedOf(source: string): Contender {
+  return {
+    name: basename(source),
+    async start(dataDir) {
+      const testing = await importFrom(await findBuild(source), 'testing')
+      return testing.EmbeddedServerProcess.start({ dataDir, env: ENVIRONMENT })
+    },
+  }
+}

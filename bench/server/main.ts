@@ -11,7 +11,7 @@ import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { removeAtExit } from '@conclave/testing'
 import { Choice, readArguments } from '../arguments.js'
-import { CONTENDERS, type RunningServer } from './contenders.js'
+import { CONTENDERS, embeddedOf, type RunningServer } from './contenders.js'
 import type { Load, LoadFigures, OperationName } from './loads.js'
 import { residentBytes } from './process-figures.js'
 import { snapshotWaits } from './snapshot-waits.js'
@@ -22,6 +22,8 @@ const CONTENDER_NAMES = CONTENDERS.map(({ name }) => name)
 const args = readArguments('npm run bench -- server', {
   parts: new Choice(['requests', 'fan-out', 'sessions', 'start', 'million']),
   servers: new Choice(CONTENDER_NAMES),
+  /** Adds the embedded servers of these releases or built checkouts. */
+  against: '',
   /** Number of measurements. Those with a million znodes run half as often. */
   rounds: 5,
   /** Duration of each measurement. It is preceded by a warm-up of two thirds of that. */
@@ -32,6 +34,10 @@ const args = readArguments('npm run bench -- server', {
   folder: tmpdir(),
 })
 const { rounds, znodes, watchers } = args
+const contenders = [
+  ...CONTENDERS.filter(({ name }) => args.servers.includes(name)),
+  ...(args.against === '' ? [] : args.against.split(',').map(embeddedOf)),
+]
 
 /** Loads: operation, number of sessions, and requests in flight per session. */
 const REQUESTS: readonly (readonly [OperationName, number, number])[] = [
@@ -201,8 +207,7 @@ async function measureMillion(servers: Servers, table: Table): Promise<void> {
 /** Starts each server on its own folder. */
 async function start(folder: string, filled: string | undefined): Promise<Map<string, RunningServer>> {
   const servers = new Map<string, RunningServer>()
-  for (const contender of CONTENDERS) {
-    if (!args.servers.includes(contender.name)) continue
+  for (const contender of contenders) {
     const dataDir = join(folder, contender.name)
     if (filled !== undefined) {
       await cp(filled, dataDir, { recursive: true })
@@ -222,7 +227,7 @@ const PARTS: readonly (readonly [string, boolean, (servers: Servers, table: Tabl
 ]
 
 process.stdout.write(`load average at the beginning: ${loadavg()[0]!.toFixed(1)}\n`)
-const table = new Table(args.servers)
+const table = new Table(contenders.map(({ name }) => name))
 for (const [part, isFilled, measure] of PARTS) {
   if (!args.parts.includes(part)) continue
   const folder = await mkdtemp(join(args.folder, 'conclave-bench-'))
