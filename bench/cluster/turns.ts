@@ -14,17 +14,21 @@ const NAME_WIDTH = 32
 const COLUMN_WIDTH = 36
 
 /** Measures the contenders in turns, so that a machine that changes its speed affects them alike. Prints a table. */
-export async function takeTurns(
-  { title, columns, rounds }: Table,
-  contenders: readonly Contender[],
-): Promise<void> {
-  console.log(`\n${title}: the median of ${rounds} rounds, and the range`)
-  const results = contenders.map(() => [] as (readonly number[])[])
-  for (let round = 0; round < rounds; round++)
-    for (const [i, { measure }] of contenders.entries()) results[i]!.push(await measure())
+export async function takeTurns(table: Table, contenders: readonly Contender[]): Promise<void> {
+  const results = contenders.map(({ name }) => ({ name, rounds: [] as (readonly number[])[] }))
+  for (let round = 0; round < table.rounds; round++)
+    for (const [i, { measure }] of contenders.entries()) results[i]!.rounds.push(await measure())
+  printRounds(table, results)
+}
+
+export function printRounds(
+  { title, columns, rounds: count }: Table,
+  results: readonly { readonly name: string; readonly rounds: readonly (readonly number[])[] }[],
+): void {
+  console.log(`\n${title}: the median of ${count} rounds, and the range`)
   printRow('', columns)
-  for (const [i, { name }] of contenders.entries()) {
-    const cells = columns.map((_, column) => summaryOf(results[i]!.map(figures => figures[column]!)))
+  for (const { name, rounds } of results) {
+    const cells = columns.map((_, column) => summaryOf(rounds.map(figures => figures[column]!)))
     printRow(name, cells)
   }
 }

@@ -2,13 +2,16 @@
 // leaders, workers and producers have their own processes. Needs Linux, Debian's packages, and micromamba for RabbitMQ.
 //
 //     npm run bench -- queues --only many,one --systems embedded,bullmq
+//     npm run bench -- queues --only one-adds,rate-200 --against 0.7.0
 //     npm run bench -- queues --only many --systems embedded --profile profiles
 //     npm run bench -- queues --only backlog --systems embedded --stores folder --backlog 1000000
 //     npm run bench -- queues --minutes 10
 
 import { Choice, readArguments } from '../arguments.ts'
 import { compare } from './harness/compare.ts'
+import type { Comparison } from './harness/comparison.ts'
 import { installed } from './harness/installed.ts'
+import { comparePaired, PAIRED_TURNS } from './harness/paired.ts'
 import { StagePool } from './harness/stage-pool.ts'
 import { TURN_OPTIONS, type Settings } from './harness/stage.ts'
 import type { System } from './harness/system.ts'
@@ -29,15 +32,22 @@ import {
   handlersOnEnsemble,
   handlersOnHub,
   handlersOnThreeHubs,
-  hubOfRelease,
+  hubOf,
 } from './systems/handlers.ts'
 import { startStores, STORES } from './systems/stores.ts'
 
 const TASKS = new URL('./tasks.js', import.meta.url)
+/** The length of each turn after a pause. */
+const BURST_SECONDS = 1
 const SYSTEMS: Readonly<Record<string, System>> = {
   ...conclaveWith(TASKS),
   handlers,
   hub: handlersOnHub,
+  'hub-no-reducer': {
+    ...handlersOnHub,
+    name: 'Conclave, no memory reducer',
+    execArgv: ['--no-memory-reducer'],
+  },
   'three-hubs': handlersOnThreeHubs,
   ensemble: handlersOnEnsemble,
   bullmq: bullMq('queues/peers/bullmq.mjs', 'always'),
@@ -50,62 +60,68 @@ const SYSTEMS: Readonly<Record<string, System>> = {
   '0.3.0': releaseWith(TASKS, '0.3.0'),
   '0.4.0': releaseWith(TASKS, '0.4.0'),
   'handlers-0.4.0': handlersOfRelease,
-  'hub-0.6.0': hubOfRelease,
 }
 
-const ADD_ROWS = [
-  'one-adds',
-  'rate-200',
-  'rate-2000',
-  'keyed',
-  'many-add',
-  'processes-add',
-  'first-add',
-  'idle',
-] as const
-const SHORT_ROWS = [...ADD_ROWS, 'many', 'processes', 'one', 'bulk'] as const
+const ADD_ROWS = ['one-adds', 'rate-200', 'rate-2000', 'keyed', 'many-add', 'processes-add'] as const
+const RESULT_ROWS = ['many', 'processes', 'one', 'bulk'] as const
+const SHORT_ROWS = [...ADD_ROWS, 'first-add', 'idle', ...RESULT_ROWS] as const
 const BACKLOG_PARTS = ['tasks', 'keys', 'outcomes'] as const
-const ROWS = [...SHORT_ROWS, 'cold', 'backlog', 'endurance'] as const
-const hasMinutes = process.argv.some(argument => argument.startsWith('--minutes'))
-const rowChoice = new Choice(ROWS, hasMinutes ? ['endurance'] : SHORT_ROWS)
+const ROWS = [...SHORT_ROWS, 'after-pause', 'cold', 'backlog', 'endurance'] as const
+const hasOption = (name: string): boolean => process.argv.some(argument => argument.startsWith(`--${name}`))
+const isPaired = hasOption('against')
+const usualRows = isPaired ? [...ADD_ROWS, ...RESULT_ROWS] : SHORT_ROWS
+const rowChoice = new Choice(ROWS, hasOption('minutes') ? ['endurance'] : usualRows)
 
-const { only, systems, seconds, turns, backlog, parts, stores, minutes, profile } = readArguments(
-  'npm run bench -- queues',
-  {
+const { only, systems, against, seconds, turns, pause, pauses, backlog, parts, stores, minutes, profile } =
+  readArguments('npm run bench -- queues', {
     only: rowChoice,
     systems: new Choice(Object.keys(SYSTEMS), ['hub', 'embedded', 'bullmq', 'streams', 'rabbitmq']),
+    /** Pairs this build's hub with these releases, built checkouts or systems. It replaces `systems`. */
+    against: '',
     ...TURN_OPTIONS,
+    ...(isPaired && PAIRED_TURNS),
+    /** The idle seconds before each round of the row `after-pause`, and the number of its rounds. */
+    pause: 60,
+    pauses: 5,
     /** The tasks and the outcomes of the row `backlog`. Its part `keys` has three tenths as many. */
     backlog: 10_000_000,
     parts: new Choice(BACKLOG_PARTS),
     stores: new Choice(STORES),
     /** The length of the row `endurance`, for each engine. */
     minutes: 10,
-  },
-)
+  })
 
 await using pool = new StagePool()
-const chosen = installed(SYSTEMS, systems)
+const chosen = isPaired ? pairedWith(against.split(',')) : installed(SYSTEMS, systems)
 const engines = chosen.filter(isConclave)
 const queues = chosen.filter(({ kind }) => kind !== 'broker')
 
+const run = (comparison: Comparison, among: readonly System[], settings: Settings): Promise<void> =>
+  (isPaired ? comparePaired : compare)(comparison, among, settings, pool)
 const adding = (title: string, load: AddedLoad) => (settings: Settings) =>
-  compare(added(title, load), chosen, settings, pool)
+  run(added(title, load), chosen, settings)
 const awaiting = (title: string, producers: number, processes: number) => (settings: Settings) =>
-  compare(awaited(title, { task: 'deliver', producers, processes, seconds }), queues, settings, pool)
+  run(awaited(title, { task: 'deliver', producers, processes }), queues, settings)
 
 const rows: Record<(typeof ROWS)[number], (settings: Settings) => Promise<void>> = {
-  'one-adds': adding('One producer, which awaits only its add', { producers: 1, processes: 1, seconds }),
-  'rate-200': adding('200 tasks per second', { perSecond: 200, processes: 1, seconds }),
-  'rate-2000': adding('2,000 tasks per second', { perSecond: 2_000, processes: 1, seconds }),
+  'one-adds': adding('One producer, which awaits only its add', { producers: 1, processes: 1 }),
+  'rate-200': adding('200 tasks per second', { perSecond: 200, processes: 1 }),
+  'rate-2000': adding('2,000 tasks per second', { perSecond: 2_000, processes: 1 }),
   keyed: adding('The same with own ids, 1,000 order keys, and handlers that wait 5 ms', {
     perSecond: 2_000,
     work: { keys: 1_000, waitMs: 5 },
     processes: 1,
-    seconds,
   }),
-  'many-add': adding('100 producers, which await only their adds', { producers: 100, processes: 1, seconds }),
-  'processes-add': adding('The same in 20 processes', { producers: 100, processes: 20, seconds }),
+  'many-add': adding('100 producers, which await only their adds', { producers: 100, processes: 1 }),
+  'processes-add': adding('The same in 20 processes', { producers: 100, processes: 20 }),
+  'after-pause'(settings) {
+    const burst = added(`One producer, after ${pause} s without tasks`, { producers: 1, processes: 1 })
+    return run({ ...burst, pauseSeconds: pause }, chosen, {
+      ...settings,
+      seconds: BURST_SECONDS,
+      turns: pauses,
+    })
+  },
   'first-add': settings => measureFirstAdd(chosen, settings, pool),
   idle: settings => measureIdle(chosen, settings, pool),
   many: awaiting('100 producers, each adds one task and awaits its result', 100, 1),
@@ -115,7 +131,7 @@ const rows: Record<(typeof ROWS)[number], (settings: Settings) => Promise<void>>
     await pool.clear()
     await measureColdStart(queues, settings)
   },
-  bulk: settings => compare(bulk(seconds), queues, settings, pool),
+  bulk: settings => run(bulk(), queues, settings),
   async backlog(settings) {
     await pool.clear()
     const keyed = { count: Math.ceil(0.3 * backlog), keys: Math.ceil(backlog / 100) }
@@ -138,3 +154,9 @@ const rows: Record<(typeof ROWS)[number], (settings: Settings) => Promise<void>>
   },
 }
 for (const row of only) await rows[row]({ row, seconds, turns, profile })
+
+/** Each system is a new object, so that `--against hub` starts this build twice. */
+function pairedWith(names: readonly string[]): System[] {
+  const others = names.map(name => [name, { ...(SYSTEMS[name] ?? hubOf(name)) }] as const)
+  return [handlersOnHub, ...installed(Object.fromEntries(others), names)]
+}

@@ -43,12 +43,7 @@ const engines = chosen.filter(isConclave)
 const flows =
   (title: string, task: string, producers = 100) =>
   (settings: Settings) =>
-    compare(
-      { ...awaited(title, { task, producers, processes: 1, seconds }), unit: 'flow' },
-      chosen,
-      settings,
-      pool,
-    )
+    compare({ ...awaited(title, { task, producers, processes: 1 }), unit: 'flow' }, chosen, settings, pool)
 
 const rows: Record<(typeof ROWS)[number], (settings: Settings) => Promise<void>> = {
   steps: flows('Flows of three stages as steps, 100 at a time', 'threeSteps'),

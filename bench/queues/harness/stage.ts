@@ -7,9 +7,6 @@ import type { Deployment, Pids, System } from './system.ts'
 
 export const ROLES = ['server', 'leader', 'workers', 'producers'] as const
 
-/** A further row uses mostly code that is compiled already. */
-const REWARM_SECONDS = 4
-
 type Role = (typeof ROLES)[number]
 
 /** The arguments of the command line that every row obeys. */
@@ -43,9 +40,10 @@ export class Stage<D extends Deployment = Deployment> implements AsyncDisposable
   readonly system: System<D>
   readonly deployment: D
   readonly producers: readonly Producer[]
+  /** The names of the completed warm-ups. */
+  readonly warmUps = new Set<string>()
   readonly #profiles: string | undefined
   readonly #folder = temporaryFolder()
-  #isWarm = false
 
   private constructor(system: System<D>, deployment: D, producers: Producer[], profiles: string | undefined) {
     this.system = system
@@ -62,7 +60,8 @@ export class Stage<D extends Deployment = Deployment> implements AsyncDisposable
     const name = `${row} ${system.name}`.toLowerCase().replaceAll(/\W+/g, '-')
     const profiles = profile !== '' && system.name.startsWith('Conclave') ? resolve(profile, name) : undefined
     if (profiles !== undefined) mkdirSync(profiles, { recursive: true })
-    const execArgv = profiles === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${profiles}`]
+    const profiling = profiles === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${profiles}`]
+    const execArgv = [...(system.execArgv ?? []), ...profiling]
     const deployment = await system.start(execArgv)
     const producers = Array.from({ length: processes }, () => Producer.start(deployment, execArgv))
     return new Stage(system, deployment, await Promise.all(producers), profiles)
@@ -75,13 +74,6 @@ export class Stage<D extends Deployment = Deployment> implements AsyncDisposable
 
   get producer(): Producer {
     return this.producers[0]!
-  }
-
-  /** Returns how long the warm-up of this row takes. `coldSeconds` is the time for the first row. */
-  warmUpSeconds(coldSeconds: number): number {
-    const seconds = this.#isWarm ? REWARM_SECONDS : coldSeconds
-    this.#isWarm = true
-    return seconds
   }
 
   /** No process of the system may end during the work. */

@@ -12,6 +12,8 @@ export interface System<D extends Deployment = Deployment> {
   readonly name: string
   /** `rival` syncs each write, as Conclave does. The goals do not compare Conclave with a `reference`. A `broker` can only `add`. */
   readonly kind: 'conclave' | 'rival' | 'reference' | 'broker'
+  /** Additional options of Node.js for the system's processes and its producers. */
+  readonly execArgv?: readonly string[]
   /** Installs what is missing. Throws if the system cannot run on this machine. */
   install(): void
   /** `execArgv` contains the options of Node.js for the workers. */

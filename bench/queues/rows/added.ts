@@ -1,8 +1,7 @@
 import { readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { eventually } from '@conclave/testing'
-import { format } from '../../cluster/turns.ts'
-import type { Comparison, Turn } from '../harness/compare.ts'
+import type { Comparison, Turn } from '../harness/comparison.ts'
 import type { KeyedWork } from '../harness/loads.ts'
 import { sumOf } from '../harness/report.ts'
 import type { Stage } from '../harness/stage.ts'
@@ -11,13 +10,12 @@ import type { Stage } from '../harness/stage.ts'
 const BYTES_PER_TASK = 16
 /** A system that adds much faster than it works has a backlog after its warm-up. */
 const DRAIN_MS = 300_000
-/** Compilers count calls, so a fixed time would leave a slow system colder than a fast one. */
 const WARM_UP_TASKS = { busy: 200_000, light: 20_000 }
 /** A lower rate would take too long to warm up, and uses the same code. */
 const MIN_WARM_UP_RATE = 1_000
 
 /** Either a closed loop of `producers`, which each await their add, or an open loop with a fixed rate. */
-export type AddedLoad = { readonly processes: number; readonly seconds: number } & (
+export type AddedLoad = { readonly processes: number } & (
   { readonly producers: number } | { readonly perSecond: number; readonly work?: KeyedWork }
 )
 
@@ -28,32 +26,21 @@ export function added(title: string, load: AddedLoad): Comparison {
     unit: 'task',
     details: ['from add to start: p50, µs', 'p99, µs'],
     processes: load.processes,
-    async prepare(stage) {
-      await warmUp(stage, load)
-      return () => runTurn(stage, load)
-    },
+    warmUp: warmUpOf(load),
+    run: (stage, seconds) => runTurn(stage, load, seconds),
   }
 }
 
-/** Prints the throughput of a busy warm-up, which is the cold figure if no other row has used the stage. */
-async function warmUp(stage: Stage, load: AddedLoad): Promise<void> {
-  const isBusy = 'producers' in load && load.producers > 1
-  const faster =
-    'perSecond' in load ? { ...load, perSecond: Math.max(load.perSecond, MIN_WARM_UP_RATE) } : load
-  let [tasks, seconds] = [0, 0]
-  while (tasks < WARM_UP_TASKS[isBusy ? 'busy' : 'light']) {
-    const turn = await runTurn(stage, faster)
-    tasks += turn.tasks
-    seconds += turn.seconds!
-  }
-  if (isBusy)
-    console.log(
-      `${stage.system.name}: ${format(tasks / seconds)} per second during the first ${format(tasks)} tasks`,
-    )
+function warmUpOf(load: AddedLoad): Comparison['warmUp'] {
+  const loneAdds = { tasks: WARM_UP_TASKS.light, name: 'lone adds' }
+  if ('producers' in load) return load.producers > 1 ? { tasks: WARM_UP_TASKS.busy } : loneAdds
+  if (load.perSecond >= MIN_WARM_UP_RATE) return { tasks: WARM_UP_TASKS.light }
+  const faster = { ...load, perSecond: MIN_WARM_UP_RATE }
+  return { ...loneAdds, run: (stage, seconds) => runTurn(stage, faster, seconds) }
 }
 
-async function runTurn({ producers, folder }: Stage, load: AddedLoad): Promise<Turn> {
-  const { seconds, processes } = load
+async function runTurn({ producers, folder }: Stage, load: AddedLoad, seconds: number): Promise<Turn> {
+  const { processes } = load
   const counts = producers.map(each =>
     'producers' in load
       ? each.call('addInLoops', folder, load.producers / processes, seconds)
@@ -78,7 +65,7 @@ async function runTurn({ producers, folder }: Stage, load: AddedLoad): Promise<T
 async function takeTimes(folder: string, tasks: number): Promise<Float64Array> {
   const files = (): string[] => readdirSync(folder).map(name => join(folder, name))
   const isComplete = (): boolean => sumOf(files().map(file => statSync(file).size)) >= tasks * BYTES_PER_TASK
-  await eventually(isComplete, { what: 'the start of all tasks', timeoutMs: DRAIN_MS, everyMs: 50 })
+  await eventually(isComplete, { what: 'the start of all tasks', timeoutMs: DRAIN_MS, everyMs: 25 })
   const bytes = Uint8Array.from(Buffer.concat(files().map(file => readFileSync(file))))
   for (const file of files()) rmSync(file)
   return new Float64Array(bytes.buffer)

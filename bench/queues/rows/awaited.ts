@@ -1,16 +1,17 @@
 import { takeTurns } from '../../cluster/turns.ts'
-import { WARM_UP_SECONDS, type Comparison, type Turn } from '../harness/compare.ts'
+import type { Comparison, Turn } from '../harness/comparison.ts'
 import { Stage, type Settings } from '../harness/stage.ts'
 import type { System } from '../harness/system.ts'
 
-const COLD_LOAD: AwaitedLoad = { task: 'deliver', producers: 100, processes: 1, seconds: 5 }
+const COLD_LOAD: AwaitedLoad = { task: 'deliver', producers: 100, processes: 1 }
+const COLD_SECONDS = 5
+const WARM_UP_TASKS = { busy: 50_000, light: 5_000 }
 
 export interface AwaitedLoad {
   readonly task: string
   /** The producers of all processes together. */
   readonly producers: number
   readonly processes: number
-  readonly seconds: number
 }
 
 /** Each producer adds one task, awaits its result, and adds the next. */
@@ -20,12 +21,8 @@ export function awaited(title: string, load: AwaitedLoad): Comparison {
     unit: 'task',
     details: ['99th percentile, ms'],
     processes: load.processes,
-    async prepare(stage) {
-      // A process that runs few tasks warms up more slowly.
-      const isSlow = load.processes > 1 || load.producers === 1
-      await addAndAwait(stage, { ...load, seconds: stage.warmUpSeconds(WARM_UP_SECONDS * (isSlow ? 2 : 1)) })
-      return () => addAndAwait(stage, load)
-    },
+    warmUp: { tasks: WARM_UP_TASKS[load.producers > 1 ? 'busy' : 'light'] },
+    run: (stage, seconds) => addAndAwait(stage, load, seconds),
   }
 }
 
@@ -35,7 +32,7 @@ export async function measureColdStart(systems: readonly System[], settings: Set
     name: system.name,
     async measure(): Promise<number[]> {
       await using stage = await Stage.start(system, settings)
-      const { value, seconds } = await stage.measure(() => addAndAwait(stage, COLD_LOAD))
+      const { value, seconds } = await stage.measure(() => addAndAwait(stage, COLD_LOAD, COLD_SECONDS))
       return [value.tasks / seconds]
     },
   }))
@@ -45,7 +42,8 @@ export async function measureColdStart(systems: readonly System[], settings: Set
 
 async function addAndAwait(
   stage: Stage,
-  { task, producers, processes, seconds }: AwaitedLoad,
+  { task, producers, processes }: AwaitedLoad,
+  seconds: number,
 ): Promise<Turn> {
   const calls = stage.producers.map(each => each.call('addAndAwait', task, producers / processes, seconds))
   const latencies = Float64Array.from((await Promise.all(calls)).flat()).sort()

@@ -1,32 +1,29 @@
-import { WARM_UP_SECONDS, type Comparison, type Turn } from '../harness/compare.ts'
+import type { Comparison } from '../harness/comparison.ts'
+import type { Stage } from '../harness/stage.ts'
 
 const FIRST_COUNT = 2_000
+const WARM_UP_TASKS = 200_000
 
 /**
  * One process adds batches while the workers drain the queue. The time runs from the first add to the end of the last
- * task. The systems differ too much for one number of tasks, so each gets as many as it runs in about `seconds`.
+ * task. The systems differ too much for one number of tasks, so each gets as many as it runs in about one turn.
  */
-export function bulk(seconds: number): Comparison {
+export function bulk(): Comparison {
+  const throughputs = new Map<Stage, number>()
   return {
     title: 'Adding in bulk and draining',
     unit: 'task',
-    details: ['tasks in a turn'],
+    details: [],
     processes: 1,
-    async prepare(stage) {
-      const { producer } = stage
-      let count = FIRST_COUNT
-      const runTurn = async (): Promise<Turn> => {
-        const tasks = count
-        const startMs = performance.now()
-        await producer.call('addInBulk', { task: 'deliver', count: tasks })
-        await producer.call('drained')
-        count = Math.ceil((tasks * seconds * 1_000) / (performance.now() - startMs))
-        return { tasks, details: [tasks] }
-      }
-      // These turns also find the number of tasks.
-      const endMs = performance.now() + stage.warmUpSeconds(WARM_UP_SECONDS) * 1_000
-      while (performance.now() < endMs) await runTurn()
-      return runTurn
+    warmUp: { tasks: WARM_UP_TASKS },
+    async run(stage, seconds) {
+      const throughput = throughputs.get(stage)
+      const tasks = throughput === undefined ? FIRST_COUNT : Math.ceil(throughput * seconds)
+      const startMs = performance.now()
+      await stage.producer.call('addInBulk', { task: 'deliver', count: tasks })
+      await stage.producer.call('drained')
+      throughputs.set(stage, (tasks * 1_000) / (performance.now() - startMs))
+      return { tasks, details: [] }
     },
   }
 }

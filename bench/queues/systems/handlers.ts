@@ -3,7 +3,7 @@
 import { fileURLToPath } from 'node:url'
 import { isHubUrl } from '@conclave/client'
 import { ApacheEnsemble, EmbeddedServerProcess, findZooKeeper, TestProcess } from '@conclave/testing'
-import { buildRelease, THIS_BUILD, type Build } from '../../cluster/builds.ts'
+import { buildRelease, findBuild, THIS_BUILD, type Build } from '../../cluster/builds.ts'
 import { JAVA_OPTIONS } from '../../server/contenders.ts'
 import { WORKERS, type Deployment, type System } from '../harness/system.ts'
 import { startHubProcess } from '../../support/hub-process.ts'
@@ -59,15 +59,18 @@ export const handlersOnHub: System = {
   },
 }
 
-export const hubOfRelease: System = {
-  name: 'Conclave 0.6.0, hub',
-  kind: 'reference',
-  install() {},
-  async start(execArgv) {
-    const build = await buildRelease(RELEASES['0.6.0'])
-    const hub = await startHubProcess(execArgv, build)
-    return deploy(hub, [hub.pid], execArgv, build)
-  },
+/** `source` is the version of a release, or the folder of a built checkout. */
+export function hubOf(source: string): System {
+  return {
+    name: `Conclave ${source}, hub`,
+    kind: 'reference',
+    install() {},
+    async start(execArgv) {
+      const build = await findBuild(source)
+      const hub = await startHubProcess(execArgv, build)
+      return deploy(hub, [hub.pid], execArgv, build)
+    },
+  }
 }
 
 export const handlersOnEnsemble: System = {
