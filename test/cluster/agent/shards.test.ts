@@ -100,3 +100,21 @@ test('shards - without an overlap, a release that cannot load them is rolled bac
   expect(await deploy('bad')).toMatchObject({ code: 1, text: expect.stringContaining('shard 5') })
   expect(await versions()).toEqual(['one'])
 })
+
+test('shards - those of a stopped program are no problem, but those of a lost one are', async () => {
+  const { conclave, summary, versions, name, cluster } = await start('--rollback')
+  const run = async (words: string) => {
+    const command = conclave(words)
+    expect((await command.ended).code, command.stderr).toBe(0)
+    return command.stdout
+  }
+  const problems = async () =>
+    JSON.parse(await run('status --json')).serviceProblems?.filter(({ service }) => service === name) ?? []
+  await run('stop web')
+  expect([await summary(), await problems()]).toMatchObject([{ ownerless: 0, replicas: [] }, []])
+  await run('start web')
+  expect(await versions()).toEqual(['one'])
+  process.kill((await cluster.status()).agents[0]!.pid, 'SIGTERM')
+  await eventually(async () => (await summary())!.ownerless === COUNT)
+  expect(await problems()).toHaveLength(1)
+})

@@ -131,6 +131,7 @@ export class Agent {
       stablePort: () => this.#stablePort,
       endSessions: sessions => this.#endSessions(sessions),
       takeTurn: async release => this.#restarts?.takeTurn(release),
+      isProgramStopped: () => this.#releaseState?.restarts?.isStopped === true,
       onChange: () => this.#onChange(),
     })
   }

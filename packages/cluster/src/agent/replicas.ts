@@ -24,6 +24,7 @@ export interface ReplicasOptions extends ProcessContext {
   readonly endSessions: (sessions: ReplicaSessions) => Promise<boolean>
   /** See `Restarts.takeTurn`. */
   readonly takeTurn: (release: AbortSignal) => Promise<void>
+  readonly isProgramStopped: () => boolean
   readonly onChange: () => void
 }
 
@@ -190,8 +191,10 @@ export class Replicas {
         return void this.#launch(replica)
       case 'probe':
         return void process.probe()
-      case 'verdict':
-        return process.publish({ type: 'verdict', verdict: effect.verdict })
+      case 'verdict': {
+        const isProgramStopped = this.#options.isProgramStopped() || undefined
+        return process.publish({ type: 'verdict', verdict: { ...effect.verdict, isProgramStopped } })
+      }
       case 'handOver':
         return process.publish({ type: 'handOver', election: effect.election, to: effect.to })
       case 'drain':

@@ -22,7 +22,7 @@ export interface ShardSummary {
   /** The name, or the path of a service outside `/services`. */
   readonly service: string
   readonly count: number
-  /** How many shards have no owner, or an owner that cannot load them. */
+  /** How many shards have no owner, or an owner that cannot load them. 0 while an operator has stopped the program. */
   readonly ownerless: number
   /** Oldest first. */
   readonly replicas: readonly ShardShare[]
@@ -69,7 +69,8 @@ export function readShardSummaries(zk: ZooKeeper, signal?: AbortSignal): Promise
       state: state === 'leaving' ? 'draining' : state,
       shards: owned(name),
     }))
-    return { service, count, ownerless: owned(undefined), replicas }
+    const isStopped = replicas.length === 0 && (await zk.exists(paths.stopped)) !== null
+    return { service, count, ownerless: isStopped ? 0 : owned(undefined), replicas }
   })
 }
 
@@ -83,8 +84,10 @@ export function readShardOutages(zk: ZooKeeper, signal: AbortSignal | undefined)
       childrenOf(zk, paths.failures),
     ])
     const count = decodeSettings(settings.data, paths.settings)
-    if ((members?.numChildren ?? 0) === 0)
+    if ((members?.numChildren ?? 0) === 0) {
+      if ((await zk.exists(paths.stopped)) !== null) return undefined
       return { service, shards: Array.from({ length: count }, (_, shard) => shard), failures: undefined }
+    }
     const shards = shardsAmong(failing, count)
     const read = (shard: number) => ifReadable(zk.getData(childPath(paths.failures, String(shard))))
     const znodes = await Promise.all(shards.slice(0, MAX_FAILURE_RECORDS).map(read))

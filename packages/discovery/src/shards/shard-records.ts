@@ -20,6 +20,8 @@ export interface ShardPaths {
   readonly members: string
   /** Has one persistent child for each shard whose last load has failed. */
   readonly failures: string
+  /** Exists from `conclave stop` until the next member joins. */
+  readonly stopped: string
 }
 
 /** What the assignment depends on. */
@@ -51,7 +53,13 @@ export function shardPathsOf(serviceName: string): ShardPaths {
   const [settings, members, failures] = ['settings', 'members', 'failures'].map(name =>
     childPath(folder, name),
   )
-  return { folder, settings: settings!, members: members!, failures: failures! }
+  return {
+    folder,
+    settings: settings!,
+    members: members!,
+    failures: failures!,
+    stopped: childPath(folder, 'stopped'),
+  }
 }
 
 export function lockOf({ folder }: ShardPaths, shard: number): string {

@@ -1,5 +1,13 @@
-import { NodeExistsError, shutdownOf } from '@conclave/client'
-import { awaitAgentVerdict, codeOf, messageOf, orAborted, reportToAgent, UsageError } from '@conclave/core'
+import { NodeExistsError, NoNodeError, shutdownOf } from '@conclave/client'
+import {
+  agentVerdict,
+  awaitAgentVerdict,
+  codeOf,
+  messageOf,
+  orAborted,
+  reportToAgent,
+  UsageError,
+} from '@conclave/core'
 import { PartitionMember, uniqueMemberName } from '@conclave/recipes'
 import { nameOf, type Candidacy } from '../service/candidacy.ts'
 import { ShardMapReader, type ShardMap } from './shard-map.ts'
@@ -69,6 +77,8 @@ export class ShardTenure<State> {
       if (!signal.aborted && zk.state !== 'closed') this.#failure = { error }
     }
     this.stop()
+    // Without the mark, the views only report the shards as ownerless.
+    if (agentVerdict()?.isProgramStopped && zk.state === 'connected') zk.create(paths.stopped).catch(() => {})
     await this.#locks.close()
     await this.#member.close()
     reportToAgent({
@@ -96,6 +106,9 @@ export class ShardTenure<State> {
     })
     this.#checkCount(decodeSettings((await zk.getData(paths.settings)).data, paths.settings))
     await zk.ensurePath(paths.members)
+    await zk.delete(paths.stopped).catch((error: unknown) => {
+      if (!(error instanceof NoNodeError)) throw error
+    })
   }
 
   #checkCount(stored: number): void {

@@ -107,6 +107,8 @@ export interface AgentVerdict {
   readonly isVouched: boolean
   /** The stable port has more than half of its limit of pending requests at this replica. */
   readonly isCrowded: boolean
+  /** An operator has stopped the program on all hosts, so its absence is no problem. */
+  readonly isProgramStopped?: true | undefined
   /** Absent if the agent runs no check. */
   readonly checkIntervalMs?: number | undefined
 }
