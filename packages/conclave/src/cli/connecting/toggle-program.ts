@@ -21,7 +21,7 @@ export function toggleCommand(verb: 'stop' | 'start', follow: (toggled: Toggled)
     .addHelpText('after', `\nExample:\n  $ conclave ${verb} --name worker`)
     .action((_word: unknown, options: ClusterValues & { readonly name?: string }, command: Command) =>
       withCluster(options, command, async (cluster, signal) => {
-        const { checkProgramName, setProgramStopped } = await import('@conclave/cluster')
+        const { setProgramStopped } = await import('@conclave/cluster')
         const { name } = options
         const before = await cluster.status()
         const names = before.programs?.flatMap(program => program.name ?? []).join(', ')
@@ -29,7 +29,6 @@ export function toggleCommand(verb: 'stop' | 'start', follow: (toggled: Toggled)
           throw new UsageError(
             `name the program to ${verb}, with --name: ${names || "no 'conclave up' has a --name yet"}`,
           )
-        checkProgramName(name)
         await setProgramStopped(cluster.zk, options.cluster, name, verb === 'stop')
         await follow({ cluster, name, before, signal })
       }),

@@ -21,4 +21,8 @@ export function addProgramName(command: Command, description: string): Command {
       if ((command.getOptionValue('name') ?? word) !== word) throw new UsageError('name only one program')
       command.setOptionValueWithSource('name', word, 'cli')
     })
+    .hook('preAction', async () => {
+      const { checkProgramName } = await import('@conclave/cluster')
+      checkProgramName(command.getOptionValue('name') as string | undefined)
+    })
 }

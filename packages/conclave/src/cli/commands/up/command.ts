@@ -106,11 +106,8 @@ async function up(words: readonly string[], options: UpOptions, command: Command
     isReady: () => !signal.aborted && probes.current.isReady(),
   })
   const context = { options, command, caller, probes, signal }
-  if (file === undefined) {
-    const { checkProgramName } = await import('@conclave/cluster')
-    checkProgramName(options.name)
-    return await (await import('./up-program.ts')).upProgram(words, context)
-  }
+  if (options.name !== undefined) (await import('@conclave/cluster')).checkProgramName(options.name)
+  if (file === undefined) return await (await import('./up-program.ts')).upProgram(words, context)
   const source = {
     file: folder.locate(file),
     folder: folder.path,
