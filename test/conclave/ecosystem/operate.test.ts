@@ -96,7 +96,8 @@ test('operate - a crash loop, a missing script and a taken port leave the other 
   const stranger = createServer().listen(taken, '127.0.0.1')
   const { ok, run, write } = openHome({
     'shop/web.js': WEB,
-    'shop/crash.js': 'console.error("no database"); process.exit(3)',
+    'shop/crash.js':
+      'process.send("ready"); setTimeout(() => { console.error("no database"); process.exit(3) }, 200)',
     'shop/ecosystem.config.js': fileOf(
       { script: 'web.js', env: { PORT: port, VERSION: 'one' } },
       { script: 'crash.js' },
@@ -115,6 +116,8 @@ test('operate - a crash loop, a missing script and a taken port leave the other 
   ])
     expect(stderr).toContain(text)
   expect(await ask(port)).toBe('one')
+  expect(stderr).not.toContain('web.0 |')
+  expect((await ok('status')).stdout).toMatch(/program {2}late .*\n.*the port is in use/)
   await ok('stop crash')
   expect(await run('start crash')).toMatchObject({
     code: 1,
@@ -130,6 +133,7 @@ test('operate - a crash loop, a missing script and a taken port leave the other 
   await eventually(async () => expect((await ok('status')).stdout.match(/1 of 1 ready/g)).toHaveLength(4), {
     everyMs: 1_000,
   })
+  await eventually(async () => !(await ok('status')).stdout.includes('in use'), { everyMs: 1_000 })
   expect(await ask(taken)).toBe('late')
 })
 
@@ -286,6 +290,36 @@ test('operate - a detached agent rereads its --env-file, and a shell script gets
   ])
 })
 
+test('operate - down ends only the agents of its own folder, and other commands take their cluster', async () => {
+  const bot = (folder: string, name: string) => ({
+    [`${folder}/bot.js`]: WORKER,
+    [`${folder}/ecosystem.config.js`]: fileOf({ name, script: 'bot.js' }),
+  })
+  const { ok, entries } = openHome({
+    ...bot('home', 'outer'),
+    ...bot('home/inner', 'inner'),
+    'home/other/file': '',
+  })
+  await Promise.all([ok(`${UP} --cluster shop`, 'home'), ok(UP, 'home/inner')])
+  for (const folder of ['home/inner', 'home/inner', 'home/other']) await ok('down', folder)
+  expect(entries().map(({ programs }) => programs)).toEqual([['outer']])
+  expect((await ok('status', 'home')).stdout).toContain('program  outer')
+})
+
+test('operate - --detach gives up on a hub that does not answer, and the agent keeps waiting', async () => {
+  const url = `conclave://app:secret@127.0.0.1:${await freePort()}?key=${'A'.repeat(43)}`
+  const { run, entries } = openHome({
+    'shop/worker.js': WORKER,
+    'shop/ecosystem.config.js': fileOf({ script: 'worker.js', conclave: { startTimeout: '1ms' } }),
+  })
+  const { code, stderr } = await run(UP, 'shop', { CONCLAVE_CONNECT: url })
+  expect([code, stderr, entries().length]).toEqual([
+    1,
+    expect.stringContaining('the servers have not answered'),
+    1,
+  ])
+})
+
 test('operate - watch restarts an app for its own paths', async () => {
   const port = await freePort()
   const { ok, write } = openHome({
@@ -321,6 +355,12 @@ test(
     expect((await a.run('stop worker')).stderr).toContain('set CONCLAVE_CONNECT to its URL')
     expect((await a.run('stop worker', 'shop', { CONCLAVE_CONNECT: scene.url })).stderr).toContain('operate')
     expect((await a.run('status --cluster worker', 'shop', operator)).stderr).toContain('use --name')
+    for (const variables of [operator, { CONCLAVE_CONNECT: scene.url }])
+      expect(await a.run('up --cluster web -- sleep 600', 'shop', variables)).toMatchObject({
+        code: 1,
+        stderr: expect.stringContaining('use --name'),
+      })
+    expect((await a.run('restart all', 'shop', operator)).stderr).toContain('name the program to restart')
     expect((await a.run('stop wroker', 'shop', operator)).stderr).toContain('the named programs are: worker')
     const pids = await Promise.all(
       [a, b].map(async home => Number(/working (\d+)/.exec((await home.ok('logs')).stdout)![1])),
@@ -344,6 +384,9 @@ test.each([
   ['scale --name web 0', 'conclave stop --name web'],
   ['scale web +2', 'conclave scale --name web +2'],
   ['start ecosystem.config.js', 'conclave up --detach ecosystem.config.js'],
+  ['start ecosystem.config.js --env production', 'conclave up --detach ecosystem.config.js --env production'],
+  ['restart --name web --update-env', 'always rereads'],
+  ['up ecosystem.js', 'must end in .config.js'],
   ['start app.js', '-- node app.js'],
   ['restart ecosystem.config.js', 'rereads the ecosystem file'],
   ['up ecosystem.config.js -n 2', 'set instances for an app'],

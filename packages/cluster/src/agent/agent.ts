@@ -34,6 +34,7 @@ import {
   type ListedAgent,
 } from '../operations/fleet/shares.ts'
 import { encodeAgentRecord, type StoredAgent } from '../base/members/agent-record.ts'
+import { checkHubCluster } from './hub-cluster-check.ts'
 import { ensureCluster } from '../base/znodes/access.ts'
 import { decodePlan, NO_PLAN } from '../base/znodes/fleet-records.ts'
 import { ClusterLayout } from '../base/znodes/layout.ts'
@@ -221,7 +222,8 @@ export class Agent {
     const ensureParent = async (): Promise<void> =>
       void (hubOf(zk) ?? (await ensureCluster(zk, this.#layout)))
     // No node would report wrong credentials.
-    if (isCommand(this.#options)) await ensureParent()
+    if (isCommand(this.#options))
+      await (hubOf(zk) === undefined ? ensureParent() : checkHubCluster(zk, this.#layout.cluster))
     const path = `${this.#layout.agents}/${this.id}`
     const mayWait = this.#options.agentId !== undefined && hubOf(zk) !== undefined
     if (mayWait && (await zk.exists(path).catch(() => null)) !== null)
@@ -436,6 +438,7 @@ export class Agent {
   }
 
   #record(): string {
+    const health = this.#replicas.views.health(this.#platform.clock.nowMs())
     const record: StoredAgent = {
       program: this.#options.name,
       host: hostname(),
@@ -449,7 +452,11 @@ export class Agent {
       rollsBack: this.#options.rollback === true,
       rollout: this.#replicas.views.rollout,
       isStopped: this.#isStopped || undefined,
-      health: { ...this.#replicas.views.health(this.#platform.clock.nowMs()), ...this.#usage.total },
+      health: {
+        ...health,
+        problem: (this.size > 0 && this.#replicas.portProblem) || health.problem,
+        ...this.#usage.total,
+      },
     }
     return encodeAgentRecord(record, this.#restarts?.answer)
   }

@@ -35,6 +35,8 @@ export class Replicas {
   readonly table: ReplicaTable
   /** Gets this host's result of each restart. */
   onAnswer: (answer: RestartAnswer) => void = () => {}
+  /** Why the stable port does not listen. */
+  portProblem: string | undefined
   readonly #options: ReplicasOptions
   readonly #releases: SupervisorMachine['releases']
   readonly #runner: MachineRunner<SupervisorEvent, SupervisorEffect>
@@ -100,6 +102,10 @@ export class Replicas {
   }
 
   onPortEvent(event: StablePortEvent): void {
+    if (event.type === 'bound') {
+      this.portProblem = event.problem
+      return this.#options.onChange()
+    }
     for (const replica of this.#processes.keys())
       if (replica.endpoint?.port === event.port) this.tell(replica, event)
   }

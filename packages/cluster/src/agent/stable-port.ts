@@ -39,10 +39,12 @@ export interface StablePort {
   close(): Promise<void>
 }
 
-/** What the proxy has seen of the replica on `port`. @internal */
+/** What the proxy has seen, mostly of the replica on `port`. @internal */
 export type StablePortEvent =
   /** The replica has refused a connection. The proxy reports this at most once a second for each replica. */
   | { readonly type: 'refused'; readonly port: number }
+  /** The port cannot listen, and keeps trying. Without a `problem`, it listens again. */
+  | { readonly type: 'bound'; readonly problem: string | undefined }
   /** A routed replica is crowded from more than half of `maxPendingRequests` until it is back at 40 %. */
   | { readonly type: 'crowded'; readonly port: number; readonly isCrowded: boolean }
 

@@ -267,6 +267,7 @@ function chooseAgents(
     )
   if (agents.length === 0 && host !== undefined && namesOf(all).includes(host))
     throw new UsageError(`'${host}' is a program, not a host; write 'conclave restart --name ${host}'`)
+  if (agents.length === 0 && host === 'all') demandUnnamed('restart', all)
   if (agents.length === 0) demandUnnamed('restart', onHost)
   if (agents.length === 0)
     throw new UsageError(

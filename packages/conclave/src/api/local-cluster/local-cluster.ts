@@ -104,6 +104,7 @@ export interface LocalAgentOptions
       | 'rollback'
       | 'recipes'
       | 'tapOutput'
+      | 'openStablePort'
       | 'overlap'
       | 'name'
       | 'maxMemoryBytes'
@@ -281,6 +282,7 @@ export async function createLocalAgent(options: LocalAgentOptions): Promise<Loca
     rollback: options.rollback,
     recipes: options.recipes,
     tapOutput: options.tapOutput,
+    openStablePort: options.openStablePort,
     overlap: options.overlap,
     name: options.name,
     maxMemoryBytes: options.maxMemoryBytes,

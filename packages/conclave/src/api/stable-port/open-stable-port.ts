@@ -7,22 +7,37 @@ import { SharedThread, type ThreadUser } from './shared-thread.ts'
 const thread = new SharedThread()
 
 /** Opens a port in the process's proxy thread, where traffic cannot delay healing or cost the agent its session. */
-export const openStablePort: OpenStablePort = async (options, logger, onEvent) => {
-  const { host = '127.0.0.1', port } = options
-  const proxy = new PortHandle({ ...options, host }, logger, onEvent)
+export const openStablePort: OpenStablePort = (options, logger, onEvent) => open(options, logger, onEvent)
+
+async function open(
+  options: StablePortOptions,
+  logger: Logger,
+  onEvent: (event: StablePortEvent) => void,
+  onBlocked?: (problem: string) => void,
+): Promise<StablePort> {
+  const proxy = new PortHandle({ ...options, host: options.host ?? '127.0.0.1' }, logger, onEvent)
   try {
     if (!('WebAssembly' in globalThis))
       throw new Error('the port needs WebAssembly, which --jitless turns off')
-    await proxy.open()
+    await proxy.open(onBlocked)
   } catch (error) {
     await proxy.close()
-    const failure = new ListenError({ host, port }, error)
-    // The usual advice, port 0, would give no stable port.
-    if (codeOf(error) === 'EADDRINUSE')
-      failure.message = `cannot listen on ${formatEndpoint({ host, port })}: the port is in use; choose another`
-    throw failure
+    throw listenError(options, error)
   }
   return proxy
+}
+
+/** Like `openStablePort`, but a port that cannot listen yet keeps trying. `onBlocked` gets the reason. */
+export function patientPortOpener(onBlocked: (problem: string) => void): OpenStablePort {
+  return (options, logger, onEvent) => open(options, logger, onEvent, onBlocked)
+}
+
+function listenError({ host = '127.0.0.1', port }: StablePortOptions, cause: unknown): ListenError {
+  const failure = new ListenError({ host, port }, cause)
+  // The usual advice, port 0, would give no stable port.
+  if (codeOf(cause) === 'EADDRINUSE')
+    failure.message = `cannot listen on ${formatEndpoint({ host, port })}: the port is in use; choose another`
+  return failure
 }
 
 /** The agent's side of a port. It keeps the port's state, so that a new thread can take over. */
@@ -36,7 +51,9 @@ class PortHandle implements StablePort, ThreadUser {
   #nextId = 0
   #replicas: readonly Endpoint[] = []
   /** Set until the first bind succeeds. */
-  #opening: { resolve(): void; reject(error: unknown): void } | undefined
+  #opening:
+    | { resolve(): void; reject(error: unknown): void; onBlocked: ((problem: string) => void) | undefined }
+    | undefined
   #shouldListen = true
   #isBindFailing = false
   #closed: Promise<void> | undefined
@@ -47,9 +64,9 @@ class PortHandle implements StablePort, ThreadUser {
     this.#onEvent = onEvent
   }
 
-  open(): Promise<void> {
+  open(onBlocked: ((problem: string) => void) | undefined): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.#opening = { resolve, reject }
+      this.#opening = { resolve, reject, onBlocked }
       thread.start(this.#portId)
     })
   }
@@ -98,18 +115,16 @@ class PortHandle implements StablePort, ThreadUser {
   onMessage(message: FromProxy): void {
     switch (message.type) {
       case 'listening':
-        if (this.#isBindFailing) this.#logger.log('info', 'the port is open again')
+        if (this.#isBindFailing) {
+          this.#logger.log('info', 'the port is open again')
+          this.#onEvent({ type: 'bound', problem: undefined })
+        }
         this.#opening?.resolve()
         this.#opening = undefined
         this.#isBindFailing = false
         return
       case 'bindFailed':
-        if (this.#opening !== undefined)
-          return this.#opening.reject(Object.assign(new Error(message.reason), { code: message.code }))
-        if (!this.#isBindFailing)
-          this.#logger.log('error', 'cannot open the port; retrying', { reason: message.reason })
-        this.#isBindFailing = true
-        return
+        return this.#onBindFailure(Object.assign(new Error(message.reason), { code: message.code }))
       case 'done':
         this.#awaited.get(message.id)?.()
         this.#awaited.delete(message.id)
@@ -130,6 +145,20 @@ class PortHandle implements StablePort, ThreadUser {
           count: message.count,
         })
     }
+  }
+
+  #onBindFailure(cause: Error): void {
+    const opening = this.#opening
+    if (opening !== undefined && opening.onBlocked === undefined) return opening.reject(cause)
+    const problem = listenError(this.#options, cause).message
+    this.#opening = undefined
+    opening?.onBlocked?.(problem)
+    opening?.resolve()
+    if (this.#isBindFailing) return
+    this.#isBindFailing = true
+    if (opening === undefined)
+      this.#logger.log('error', 'cannot open the port; retrying', { reason: cause.message })
+    this.#onEvent({ type: 'bound', problem })
   }
 
   #send(message: ToProxy): void {

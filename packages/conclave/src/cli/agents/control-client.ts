@@ -42,9 +42,12 @@ export function ask(
     const end = (): void => void peer.socket.destroy()
     const timer = nodeClock.setTimer(ANSWER_TIMEOUT_MS, () => {
       reject(
-        new ConclaveError(`the agent of ${describeEntry(entry)} does not answer`, {
-          code: 'AGENT_UNREACHABLE',
-        }),
+        new ConclaveError(
+          `the agent of ${describeEntry(entry)} does not answer; if it stays frozen, kill it, which also ends its replicas`,
+          {
+            code: 'AGENT_UNREACHABLE',
+          },
+        ),
       )
       end()
     })

@@ -3,7 +3,7 @@
 
 import { spawn } from 'node:child_process'
 import { closeSync, fstatSync, openSync } from 'node:fs'
-import { environmentWithoutOwner, type LogLevel } from '@conclave/core'
+import { environmentWithoutOwner, exitCodeOf, type LogLevel } from '@conclave/core'
 import { hideWindows } from '../../api/windows/windows-groups.ts'
 import { Exit, ExitCode } from '../exit.ts'
 import { environmentWithoutFiles } from '../input/env-file.ts'
@@ -57,6 +57,8 @@ export async function detach(name: string, folder: string): Promise<void> {
     say(
       `The agent runs in the background (pid ${child.pid}), and 'conclave down' ends it. Its log is ${path}`,
     )
+  else if (outcome.exitCode === 0 || outcome.exitCode === exitCodeOf('SIGTERM'))
+    sayAt('error', 'conclave: the agent was ended during its start')
   else if (outcome.exitCode === null)
     sayAt('error', `conclave: the agent was killed during its start; its log is ${path}`)
   if (outcome !== true) throw new Exit((outcome !== false && outcome.exitCode) || ExitCode.failure)
@@ -96,9 +98,9 @@ export class Caller {
     return log === undefined || process.send === undefined ? undefined : new Caller(log)
   }
 
-  /** `text` has one byte in each character. */
+  /** `text` has one byte in each character. Without this call, the command shows the end of the log after a failure. */
   showOutput(text: string): void {
-    if (text !== '') this.#send({ type: 'output', text })
+    this.#send({ type: 'output', text })
   }
 
   /** Lets the command end. The agent keeps running. */

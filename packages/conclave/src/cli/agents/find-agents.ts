@@ -6,7 +6,7 @@ import { connectionOf, type ConnectionValues } from '../input/connection-options
 import { say } from '../terminal/output.ts'
 import { describeEntry, readEntries, type AgentEntry } from './agent-entries.ts'
 import { ask, verified } from './control-client.ts'
-import { belongsTo, matchAgents, runs } from './match-agents.ts'
+import { agentsOfFolder, matchAgents, runs } from './match-agents.ts'
 import { areSameServers, serversNameOf } from './servers-name.ts'
 
 export interface AgentValues extends ConnectionValues {
@@ -16,7 +16,7 @@ export interface AgentValues extends ConnectionValues {
 
 /**
  * Points a command without a connect setting to the servers of a matching agent. It does so only if the project's own embedded
- * server does not run, or with `needsAgent` if that server has no agent.
+ * server does not run or lacks the cluster, or with `needsAgent` if that cluster has no agent.
  */
 export async function followLocalAgent(command: Command, needsAgent: boolean): Promise<void> {
   const values = command.optsWithGlobals<AgentValues>()
@@ -24,8 +24,13 @@ export async function followLocalAgent(command: Command, needsAgent: boolean): P
   if (entries.length === 0 || connectionOf(values).connect !== undefined) return
   const engine = new EmbeddedEngine(defaultDataFolder())
   const matches = matchAgents(inCluster(entries, command), values.name, process.cwd())
-  if (matches.length === 0 || matches.some(({ servers }) => servers === `embedded:${engine.folder}`)) return
-  if ((await engine.find()) !== undefined && (!needsAgent || (await hasAgents(engine, values.cluster))))
+  const isDefault = ({ servers, cluster }: AgentEntry): boolean =>
+    servers === `embedded:${engine.folder}` && cluster === values.cluster
+  if (
+    matches.length === 0 ||
+    matches.some(isDefault) ||
+    (await canAnswer(engine, values.cluster, needsAgent))
+  )
     return
   const [entry, ...others] = await verified(matches)
   if (entry === undefined) return
@@ -64,7 +69,7 @@ export async function findAgents(
       entry => runs(entry, name) && areSameServers(entry.servers, servers ?? entry.servers),
     ),
   )
-  const own = entries.filter(entry => belongsTo(entry, cwd))
+  const own = agentsOfFolder(entries, cwd, needsFolderOrName)
   if (own.length > 0 || (needsFolderOrName && name === undefined)) return own
   const found = servers === undefined ? matchAgents(entries, name, cwd) : entries
   if (found.some(entry => !isSameCluster(entry, found[0]!))) throw ambiguous(found)
@@ -126,8 +131,13 @@ function ambiguous(entries: readonly AgentEntry[]): UsageError {
   )
 }
 
-async function hasAgents(connect: EmbeddedEngine, name: string): Promise<boolean> {
+async function canAnswer(connect: EmbeddedEngine, name: string, needsAgent: boolean): Promise<boolean> {
+  if ((await connect.find()) === undefined) return false
   const { connectCluster } = await import('../../api/connect.ts')
+  const { clusterNames } = await import('@conclave/cluster')
   await using cluster = await connectCluster({ connect, cluster: name, lead: false })
-  return (await cluster.status()).agents.length > 0
+  const names = await clusterNames(cluster.zk)
+  if (needsAgent) return names.includes(name) && (await cluster.status()).agents.length > 0
+  // Services and elections need no cluster.
+  return names.length === 0 || names.includes(name)
 }

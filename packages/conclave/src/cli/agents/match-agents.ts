@@ -22,12 +22,29 @@ export function runs({ programs, alias }: AgentEntry, name: string | undefined):
   return name === undefined || alias === name || programs.includes(name)
 }
 
-/** Whether the agent belongs to the project in `cwd`, also after a link such as `current` has moved. */
-export function belongsTo({ folders, firstFolders }: AgentEntry, cwd: string): boolean {
+/** The real paths of an agent's folders, also after a link such as `current` has moved. */
+function foldersOf({ folders, firstFolders }: AgentEntry): readonly string[] {
+  return [...folders.map(realPathOf), ...firstFolders]
+}
+
+/** Returns the agents with the nearest folder at or above `cwd`, within its project. With `isStrict`, a folder above must be that project's root. */
+export function agentsOfFolder(
+  entries: readonly AgentEntry[],
+  cwd: string,
+  isStrict: boolean,
+): readonly AgentEntry[] {
   const project = projectOf(cwd)
-  return [...folders.map(realPathOf), ...firstFolders].some(folder =>
-    project === undefined ? pathBelow(folder, cwd) !== undefined : projectOf(folder) === project,
+  const counts = (folder: string): boolean =>
+    folder === cwd ||
+    (isStrict ? folder === project : pathBelow(folder, cwd) !== undefined && projectOf(folder) === project)
+  const depths = entries.map(entry =>
+    Math.max(
+      ...foldersOf(entry)
+        .filter(counts)
+        .map(({ length }) => length),
+    ),
   )
+  return entries.filter((_, index) => depths[index] === Math.max(0, ...depths))
 }
 
 /**
@@ -40,8 +57,12 @@ export function matchAgents(
   cwd: string,
 ): readonly AgentEntry[] {
   const named = entries.filter(entry => runs(entry, name))
-  const own = named.filter(entry => belongsTo(entry, cwd))
-  return own.length > 0 || projectOf(cwd) !== undefined ? own : named
+  const own = agentsOfFolder(named, cwd, false)
+  const project = projectOf(cwd)
+  if (own.length > 0) return own
+  return named.filter(
+    entry => project === undefined || foldersOf(entry).some(folder => projectOf(folder) === project),
+  )
 }
 
 /** Returns the agents that run one of these programs for the same cluster. After a link has moved, one folder has two embedded servers. */

@@ -8,6 +8,8 @@ export interface PortPlan {
   readonly port: Conventions['port']
   readonly settings: App['settings']
   readonly warnings: readonly string[]
+  /** What to try if the app does not start. */
+  readonly advice?: string | undefined
 }
 
 /** `others` are the other apps of the file. Throws `UsageError`. */
@@ -18,21 +20,24 @@ export function portPlanOf(app: App, others: readonly App[], file: string): Port
   const isServedByOther = others.some(other => other.settings.listen?.port === number)
   const isSocketShared =
     isCluster && conventions.incrementedVariable !== 'PORT' && settings.port === undefined
-  const needsStablePort = isSocketShared && number > 0 && settings.listen === undefined && !isServedByOther
+  // A single replica that is told its port twice can only listen on that port itself.
+  const isFixed = settings.nodes === 1 && isInArguments(app, number)
+  const needsStablePort =
+    !isFixed && isSocketShared && number > 0 && settings.listen === undefined && !isServedByOther
   if (needsStablePort && sharers.some(other => other.settings.listen === undefined))
     throw new UsageError(
       `${file}: ${[app, ...sharers].map(each => each.name).join(' and ')} have the PORT ${number}; give the app that serves it conclave: { listen: ${number} }`,
     )
   const listen = needsStablePort ? { host: '127.0.0.1', port: number } : settings.listen
   if (listen !== undefined) {
-    const isInArguments = app.command.words.some(word =>
-      new RegExp(`(^|[ =:])${listen.port}( |$)`).test(word),
-    )
     return {
       port: 'assigned',
       // Only a proxy on this host can send the headers to a loopback address.
       settings: { trustProxy: isLoopback(listen.host), ...settings, listen },
-      warnings: isInArguments
+      advice: needsStablePort
+        ? "if it does not serve HTTP on the PORT that it gets, set exec_mode: 'fork'"
+        : undefined,
+      warnings: isInArguments(app, listen.port)
         ? [
             `the arguments of ${name} contain its port ${listen.port}; remove it there, so that each replica listens on its own PORT`,
           ]
@@ -41,7 +46,7 @@ export function portPlanOf(app: App, others: readonly App[], file: string): Port
   }
   if (settings.port !== undefined) return { port: 'assigned', settings, warnings: [] }
   if (isSocketShared && settings.nodes > 1 && number === 0) {
-    const warning = `${name} has ${settings.nodes} instances but no port number in PORT, so each replica gets a free PORT, and a hard-coded port will collide; if it serves HTTP, set PORT in its env`
+    const warning = `${name} has ${settings.nodes} instances but no port number in PORT, so each replica gets a free PORT; a PORT in its own .env then has no effect, and a hard-coded port will collide; if it serves HTTP, set PORT in its env`
     return { port: 'assigned', settings, warnings: [warning] }
   }
   const isOwn =
@@ -49,4 +54,8 @@ export function portPlanOf(app: App, others: readonly App[], file: string): Port
     !isServedByOther &&
     (settings.nodes === 1 || conventions.incrementedVariable === 'PORT')
   return { port: isOwn ? 'own' : 'shared', settings: { overlap: false, ...settings }, warnings: [] }
+}
+
+function isInArguments({ command }: App, port: number): boolean {
+  return command.words.some(word => new RegExp(`(^|[ =:])${port}( |$)`).test(word))
 }

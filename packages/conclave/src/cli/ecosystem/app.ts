@@ -108,6 +108,9 @@ export function appOf(
         .replace(/_mode$/, '')
   if (mode !== undefined && mode !== 'fork' && mode !== 'cluster')
     throw fields.error("exec_mode must be 'fork' or 'cluster'")
+  // Many files say `instances: 1` for a bot or a worker, while the shell or dotenv has the `PORT` of another app.
+  const hasOwnPort = 'PORT' in ownVariablesOf(fields, context.environment)
+  const impliesCluster = command.isJavaScript && instances !== undefined && (instances > 1 || hasOwnPort)
   const hasChannel = command.isJavaScript
   const [waitsForReady, listenTimeoutMs] = [
     fields.flag('wait_ready') === true,
@@ -122,7 +125,7 @@ export function appOf(
     command,
     variables,
     port: valueOf('PORT') || undefined,
-    isCluster: mode === undefined ? instances !== undefined && command.isJavaScript : mode === 'cluster',
+    isCluster: mode === undefined ? impliesCluster : mode === 'cluster',
     conventions: {
       instanceVariable: fields.text('instance_var') ?? 'NODE_APP_INSTANCE',
       incrementedVariable: fields.text('increment_var'),
@@ -180,14 +183,17 @@ function refuseUnsupported(fields: Fields): void {
 }
 
 function variablesOf(fields: Fields, { environment, variables: shared }: FileContext): App['variables'] {
+  const variables = Object.entries({ ...shared, ...ownVariablesOf(fields, environment) })
+  return Object.fromEntries(variables.filter(([name]) => !OPERATOR_VARIABLES.includes(name)))
+}
+
+function ownVariablesOf(fields: Fields, environment: string | undefined): Record<string, string> {
   const port = fields.text('port')
-  const variables = {
-    ...shared,
+  return {
     ...textsOf(fields.record('env')),
     ...(port !== undefined && { PORT: port }),
     ...(environment !== undefined && textsOf(fields.record(`env_${environment}`))),
   }
-  return Object.fromEntries(Object.entries(variables).filter(([name]) => !OPERATOR_VARIABLES.includes(name)))
 }
 
 /** Numbers, booleans and objects become their JSON. */

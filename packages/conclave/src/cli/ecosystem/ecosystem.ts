@@ -27,6 +27,8 @@ export interface PlannedApp {
   readonly settings: App['settings']
   /** Why it cannot start now. */
   readonly obstacle: string | undefined
+  /** See `PortPlan.advice`. */
+  readonly advice: string | undefined
 }
 
 export interface Ecosystem {
@@ -86,6 +88,7 @@ export async function readEcosystem(
       },
       settings: plans[index]!.settings,
       obstacle: command.obstacle,
+      advice: plans[index]!.advice,
     })),
     warnings: [
       ...(ignored.length === 0 ? [] : [`these keys of ${file} have no effect: ${ignored.join(', ')}`]),

@@ -33,6 +33,16 @@ export function answerPm2Guess([command = '', first = '', ...rest]: readonly str
     throw new UsageError(
       "'conclave restart --name NAME' rereads the ecosystem file, and restarts one of its apps",
     )
+  if (command === 'restart' && [first, ...rest].some(word => /^--(update-)?env$/.test(word)))
+    throw new UsageError(
+      "'restart' always rereads the variables of an ecosystem file; another --env needs 'conclave down' and 'conclave up'",
+    )
+  if (command === 'start' && /^[^-].*[./\\]/.test(first)) {
+    const form = isEcosystemFile(first) ? [first, ...rest].join(' ') : `--name app -n 1 -- node ${first}`
+    throw new UsageError(
+      `'start' runs a stopped program again; for a new one, write 'conclave up --detach ${form}'`,
+    )
+  }
   if (command !== 'scale') return
   const words = [first, ...rest]
   const isCount = (word: string, index: number): boolean =>

@@ -1,6 +1,5 @@
 import { UsageError } from '@conclave/core'
 import type { Command } from 'commander'
-import { isEcosystemFile } from '../ecosystem/file-name.ts'
 
 /** Lets a command take the name of a program as `--name web`, or as pm2 does, without the flag. */
 export function addProgramName(command: Command, description: string): Command {
@@ -10,12 +9,6 @@ export function addProgramName(command: Command, description: string): Command {
     .hook('preAction', () => {
       const [word] = command.args
       if (word === undefined) return
-      if (/[./\\]/.test(word) && command.name() === 'start') {
-        const form = isEcosystemFile(word) ? word : `--name app -n 1 -- node ${word}`
-        throw new UsageError(
-          `'start' runs a stopped program again; for a new one, write 'conclave up --detach ${form}'`,
-        )
-      }
       if (/[./\\]/.test(word))
         throw new UsageError(`'${word}' is not the name of a program; 'conclave status' lists the names`)
       if ((command.getOptionValue('name') ?? word) !== word) throw new UsageError('name only one program')

@@ -108,6 +108,17 @@ const SHAPES: readonly (readonly [
     /arguments of next contain its port 3000/,
   ],
   [
+    'one instance whose port is also in its arguments',
+    ...js("{ script: 'app.js', args: '-p 3000', instances: 1, env: { PORT: 3000 } }"),
+    [{ port: 'own' }],
+  ],
+  [
+    'one instance with the PORT of dotenv',
+    'a.config.js',
+    "process.env.PORT = 3000; module.exports = { script: 'app.js', instances: 1 }",
+    [{ port: 'own' }],
+  ],
+  [
     'npm start',
     ...js("{ name: 'site', script: 'npm', args: 'start', wait_ready: true }"),
     [{ command: 'node|./tools/npm|start' }],

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { isStillRunning, nodeClock, sleep, UsageError } from '@conclave/core'
 import { Command } from 'commander'
 import { describeEntry, type AgentEntry } from '../../agents/agent-entries.ts'
@@ -20,7 +21,7 @@ export function downCommand(): Command {
   )
     .description("end 'conclave up' on this host, and wait until its replicas have shut down")
     .addOption(clusterOption())
-    .addHelpText('after', '\nExample:\n  $ conclave down')
+    .addHelpText('after', '\nExamples:\n  $ conclave down\n  $ conclave down --name web')
     .action((_word: unknown, options: AgentValues, command: Command) => down(options, command))
 }
 
@@ -31,7 +32,8 @@ async function down(options: AgentValues, command: Command): Promise<void> {
   // Ending nothing is no failure, so a script may run this before each `up`.
   if (agents.length === 0) return say(`Nothing to end: ${await describeNoMatch(name)}.`)
   const shared = agents.find(
-    ({ programs, alias }) => name !== undefined && alias !== name && programs.length > 1,
+    ({ programs, alias, folders }) =>
+      name !== undefined && alias !== name && programs.length > 1 && existsSync(folders[0]!),
   )
   if (shared !== undefined)
     throw new UsageError(
@@ -41,8 +43,8 @@ async function down(options: AgentValues, command: Command): Promise<void> {
 }
 
 async function end(entry: AgentEntry, signal: AbortSignal): Promise<void> {
+  await ask(entry, { type: 'down' }, { signal })
   const ending = async (): Promise<void> => {
-    await ask(entry, { type: 'down' }, { signal })
     while (isStillRunning(entry.process)) await sleep(nodeClock, POLL_MS, signal)
   }
   await explainWait(ending(), async () => `the replicas of ${describeEntry(entry)} are still shutting down`, {

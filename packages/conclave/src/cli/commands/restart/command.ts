@@ -60,13 +60,16 @@ async function restart(host: string | undefined, options: RestartValues, command
       signal,
     })
     await restarting.catch(async (error: unknown) => {
-      const failedHost = /^on (\S+), (?!the restart has not begun|.*the agent has gone)/.exec(
+      const failedHost = /^on (\S+), (?!the restart has not begun|.*the agent (has gone|shuts down))/.exec(
         messageOf(error),
       )?.[1]
       if (codeOf(error) === 'RESTART_FAILED' && failedHost !== undefined)
         await showFailure(options, sinceMs, failedHost)
       throw error
     })
-    say('All copies are replaced, and healthy.')
+    const program = (await cluster.status().catch(() => undefined))?.programs?.find(
+      ({ name }) => name === options.name,
+    )
+    say(program?.isStopped ? 'The release is accepted.' : 'All copies are replaced, and healthy.')
   })
 }

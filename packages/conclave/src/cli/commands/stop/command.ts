@@ -22,7 +22,9 @@ async function stop({ cluster, name, signal }: Toggled): Promise<void> {
     async () => `${name} is still shutting down on ${hosts.join(', ')}`,
     { patienceMs: 5_000 },
   )
-  say(`${name} is stopped. 'conclave start --name ${name}' runs it again.`)
+  say(
+    `${name} is stopped. 'conclave start --name ${name}' runs it again. To deploy a change first, run 'conclave restart --name ${name}'.`,
+  )
 }
 
 /** The hosts whose agents have not yet seen the stop, or still have a process of the program. */

@@ -152,6 +152,9 @@ function checkProgramUse([file = '']: readonly string[], command: Command): void
   if (!process.argv.includes('--'))
     throw new UsageError(
       `unexpected argument '${file}': put -- before a program, or --tasks before a task module` +
+        (/^(ecosystem|pm2)\b/.test(basename(file))
+          ? "; an ecosystem file's name must end in .config.js, .json or .yml"
+          : '') +
         (process.platform === 'win32' ? " (in PowerShell, write '--')" : ''),
     )
   const misplaced = givenFlags(command).find(option => NODE_FLAGS.test(option.long!))

@@ -12,11 +12,10 @@ export interface ProbeSlot {
 }
 
 /** Several agents are live and ready as long as one of them is, because a restart of the process would end them all. */
-export function probesOfAll(each: () => readonly AgentProbes[]): AgentProbes {
-  each()
+export function probesOfAll(all: readonly AgentProbes[]): AgentProbes {
   return {
-    isLive: () => each().some(({ isLive }) => isLive()),
-    isReady: () => each().some(({ isReady }) => isReady()),
+    isLive: () => all.some(({ isLive }) => isLive()),
+    isReady: () => all.some(({ isReady }) => isReady()),
   }
 }
 

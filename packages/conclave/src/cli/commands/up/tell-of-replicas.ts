@@ -50,6 +50,10 @@ export function tellOfReplicas(agent: Agent, wording: Wording, interrupted: Abor
   )
 }
 
-export function tellIfStopped(agent: Agent, name: string | undefined): void {
+export function tellIfIdle(agent: Agent, name: string | undefined): void {
   if (agent.isStopped) say(`${name} is stopped; 'conclave start --name ${name}' runs it.`)
+  else if (agent.size === 0)
+    say(
+      `This host runs no replica${name === undefined ? '' : ` of ${name}`} now, because it is drained, or the target needs none here.`,
+    )
 }

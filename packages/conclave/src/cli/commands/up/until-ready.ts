@@ -1,10 +1,13 @@
 import type { Agent } from '@conclave/cluster'
-import { nodeClock } from '@conclave/core'
+import { nodeClock, type Timer } from '@conclave/core'
 import { duration } from '../../terminal/output.ts'
 
 /** A start has failed when the replicas of one place have failed this often. */
 const MAX_FAILED_STARTS = 3
 const DEFAULT_START_TIMEOUT_MS = 30_000
+
+/** As in a restart, because many programs connect or listen first, and only then fail. */
+const TRIAL_MS = 2_000
 
 export interface NotReady {
   readonly reason: string
@@ -13,7 +16,7 @@ export interface NotReady {
 }
 
 /**
- * Resolves when all replicas are ready, or with the reason why they are not. It waits for up to three start timeouts.
+ * Resolves when all replicas have been ready for a trial period, or with the reason why they are not. It waits for up to three start timeouts.
  * `started` resolves when the agent knows how many replicas it should run.
  */
 export function untilReady(
@@ -25,15 +28,20 @@ export function untilReady(
   const failures = new Map<number, number>()
   let lastProblem: string | undefined
   let hasStarted = false
+  let trial: Timer | undefined
   return new Promise(resolve => {
     const finish = (outcome?: NotReady): void => {
       timer.cancel()
+      trial?.cancel()
       for (const off of offs) off()
       resolve(outcome)
     }
     const check = (): void => {
       const ready = agent.nodes().filter(({ state, problem }) => state === 'up' && problem === undefined)
-      if (hasStarted && ready.length >= agent.size) finish()
+      if (hasStarted && ready.length >= agent.size)
+        return void (trial ??= nodeClock.setTimer(TRIAL_MS, () => finish()))
+      trial?.cancel()
+      trial = undefined
     }
     const giveUp = (): void => {
       const problem = agent.nodes().find(node => node.problem !== undefined)?.problem ?? lastProblem

@@ -26,7 +26,7 @@ import { aborted } from '../../interrupt.ts'
 import { hex, say, sayAt, warn } from '../../terminal/output.ts'
 import { probesOf, type ProbeSlot } from './probes.ts'
 import { agentOptionsOf } from '../../input/program-values.ts'
-import { nodeWording, tellIfStopped, tellOfReplicas } from './tell-of-replicas.ts'
+import { nodeWording, tellIfIdle, tellOfReplicas } from './tell-of-replicas.ts'
 import { untilReady } from './until-ready.ts'
 import { connectOf, type UpOptions } from './up-options.ts'
 import { warnOfTarget } from './warn-of-target.ts'
@@ -89,7 +89,7 @@ export async function upProgram(program: readonly string[], context: UpContext):
     servers,
     startWithServer(local, own => startUntilUp(agent, own, onSlowStart), signal),
   )
-  const showFailure = (): void => caller?.showOutput(presence.failureOf(name))
+  const showFailure = (): void => void (name !== undefined && caller?.showOutput(presence.failureOf(name)))
   const readiness = caller && untilReady(agent, starting, options.startTimeout)
   const giveUp = (reason: string): void => {
     sayAt('error', `conclave: ${name ?? 'the program'} has not started: ${reason}`)
@@ -102,7 +102,7 @@ export async function upProgram(program: readonly string[], context: UpContext):
     throw error
   })
   tellOfReplicas(agent, nodeWording(hasProgram), signal)
-  tellIfStopped(agent, name)
+  tellIfIdle(agent, name)
   if (listen !== undefined) say(`The program is at http://${formatEndpoint(listen)}`)
   await using cluster = await observeCluster(local, context)
   context.probes.current = probesOf(agent, cluster.zk, options.startTimeout)
