@@ -15,9 +15,7 @@ interface RestartValues extends ClusterValues {
 /** `conclave restart`: a rolling restart of a program that `conclave up` runs. */
 export function restartCommand(): Command {
   return addConnectionOptions(new Command('restart'))
-    .description(
-      "do a rolling restart of the replicas (copies) under 'conclave up'; stops if the new version fails",
-    )
+    .description("do a rolling restart of the replicas under 'conclave up'; stops if the new version fails")
     .argument('[host]', 'a host name or agent ID (default: all)')
     .option('--name <program>', 'the program to restart (default: unnamed agents)')
     .addOption(clusterOption())

@@ -17,7 +17,7 @@ interface ScaleOptions extends ClusterValues {
 /** `conclave scale`: how many nodes all hosts together keep alive. */
 export function scaleCommand(): Command {
   return addConnectionOptions(new Command('scale'))
-    .description("set or autoscale the total number of nodes, or of a program's replicas (copies)")
+    .description("set or autoscale the total number of nodes, or of a program's replicas")
     .argument(
       '[nodes]',
       "the total number of nodes or replicas, a change such as +2 or -1, or 'max' for one per CPU core of their hosts",
