@@ -23,9 +23,6 @@ import { openSessionSecret } from './storage/session-secret.ts'
 import { writeSnapshot } from './storage/snapshot-writer.ts'
 import { TxnLog } from './storage/txn-log.ts'
 
-/** A server with at most this many requests for each batch of its log has time to wait for the disk. */
-const QUIET_REQUESTS = 2
-
 /** A server without its ports: everything from the request to the disk. */
 export interface ServerCore {
   readonly state: ServerState
@@ -90,7 +87,7 @@ export async function openCore(
     checkOwner: () => owner.checkOwner?.(),
     inline: new InlineSync({
       clock: platform.clock,
-      isQuiet: (): boolean => pipeline.takeRequestCount() <= QUIET_REQUESTS,
+      isQuiet: (): boolean => pipeline.takeIsQuiet(),
       onStalled: () => pipeline.spareOverdueSessions(),
     }),
   })
