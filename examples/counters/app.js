@@ -8,7 +8,7 @@ await db.query(`SELECT pg_advisory_xact_lock(hashtext('counters'));
   CREATE TABLE IF NOT EXISTS counters (shard int, key text, count int NOT NULL, PRIMARY KEY (shard, key))`)
 
 const CLAIM = `INSERT INTO shards VALUES ($1, $2) ON CONFLICT (shard) DO UPDATE SET token = GREATEST(shards.token, $2)`
-// FOR SHARE makes the next owner's claim wait for this write. Writes of one key may overtake each other.
+// FOR SHARE makes the next owner's claim wait for this write. A write that has timed out may still arrive late.
 const SAVE = `INSERT INTO counters SELECT shard, $3, $4 FROM shards WHERE shard = $1 AND token = $2 FOR SHARE
   ON CONFLICT (shard, key) DO UPDATE SET count = GREATEST(counters.count, $4)`
 
@@ -23,21 +23,29 @@ const shards = counters.shards(256, async ({ shard, fencingToken }) => {
 
 async function increment(key, { shard, state, fencingToken }) {
   const count = (state.get(key) ?? 0) + 1
-  state.set(key, count)
   const { rowCount } = await db.query(SAVE, [shard, fencingToken, key, count])
   if (rowCount === 0) throw new Error(`shard ${shard} has a newer owner`)
+  state.set(key, count)
   return count
+}
+
+const lastWrites = new Map()
+function inTurn(key, write) {
+  const turn = Promise.allSettled([lastWrites.get(key)]).then(write)
+  lastWrites.set(key, turn)
+  return turn.finally(() => lastWrites.get(key) === turn && lastWrites.delete(key))
 }
 
 // POST /count/KEY increments a counter and GET reads it, on any replica. /own/KEY is the owner's route.
 async function answer({ method, url }) {
-  const [, route, key] = url.split('/')
+  const [, route, key] = new URL(url, 'http://localhost').pathname.split('/').map(decodeURIComponent)
   if (route === 'count' && key) {
-    const response = await counters.fetchOwner(key, `/own/${key}`, { method })
+    const response = await counters.fetchOwner(key, `/own/${encodeURIComponent(key)}`, { method })
     return [response.status, await response.text()]
   }
   if (route !== 'own' || !key) return [404, 'not found\n']
-  const work = owned => (method === 'POST' ? increment(key, owned) : (owned.state.get(key) ?? 0))
+  const work = owned =>
+    method === 'POST' ? inTurn(key, () => increment(key, owned)) : (owned.state.get(key) ?? 0)
   return [200, `${await shards.asOwner(key, work)}\n`]
 }
 

@@ -36,5 +36,15 @@ test('counters - the commands of the guide', { tags: ['postgres', 'pg'], timeout
   await page.follow('-X POST')
   await eventually(() => page.follow('conclave status').then(() => true), PATIENCE)
   await page.follow('conclave restart')
+  const count = async (key: string, method = 'POST') =>
+    (await fetch(`http://127.0.0.1:${port}/count/${key}`, { method })).text()
+  for (const key of ['a{1}', 'März', 'a b', 'a|b^', 'a%2Fb']) expect(await count(key), key).toBe('1\n')
+  const concurrent = await Promise.all([1, 2, 3].map(() => count('small')))
+  expect(concurrent.sort()).toEqual(['1\n', '2\n', '3\n'])
+  await counters.database.query('ALTER TABLE counters ADD CONSTRAINT small CHECK (count < 4)')
+  expect([await count('small'), await count('small', 'GET')]).toEqual([
+    expect.stringContaining('violates'),
+    '3\n',
+  ])
   expect(await agent.terminate(60_000), agent.stdout).toEqual({ code: 0, signal: null })
 })
