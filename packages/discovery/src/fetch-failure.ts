@@ -16,6 +16,11 @@ export function isBlockedPort(error: unknown): boolean {
   return messageOf(causeOf(error)) === 'bad port'
 }
 
+/** Whether the instance has sent bytes that are not HTTP/1.1. */
+export function isMalformedResponse(error: unknown): boolean {
+  return (causeOf(error) as Error | undefined)?.name === 'HTTPParserError'
+}
+
 /** Returns why `fetch` failed. The error's own message omits the cause. */
 export function reasonOf(error: unknown): string {
   if (isBlockedPort(error)) return 'the Fetch standard blocks this port ("bad port"), so choose another'

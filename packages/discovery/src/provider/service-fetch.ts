@@ -1,5 +1,5 @@
 import { ServiceUnavailableError } from '../errors.ts'
-import { reasonOf } from '../fetch-failure.ts'
+import { isMalformedResponse, reasonOf } from '../fetch-failure.ts'
 import type { ServiceInstance } from '../service-instance.ts'
 import type { Fault } from './failure-rules.ts'
 import type { Attempt, ServiceRequest } from './service-request.ts'
@@ -76,22 +76,25 @@ export function fetchFromAll(
   )
 }
 
+interface Failure {
+  readonly error: unknown
+  readonly fault: Fault
+}
+
 /** `wasSent` covers all attempts of the call. */
-export function failureOf(
-  what: string,
-  { error, fault }: { readonly error: unknown; readonly fault: Fault },
-  wasSent: boolean,
-): ServiceUnavailableError {
-  return new ServiceUnavailableError(describe(what, fault, reasonOf(error)), {
+export function failureOf(what: string, failure: Failure, wasSent: boolean): ServiceUnavailableError {
+  return new ServiceUnavailableError(describeFailure(what, failure), {
     outcome: wasSent ? 'unknown' : 'not-applied',
-    cause: error,
+    cause: failure.error,
   })
 }
 
-function describe(what: string, fault: Fault, reason: string): string {
+export function describeFailure(what: string, { error, fault }: Failure): string {
+  const reason = reasonOf(error)
   if (fault === 'address') return `fetch refuses to call ${what}: ${reason}`
   if (fault === 'response') return `${what} has answered, but fetch rejects the response: ${reason}`
   if (fault === 'limit')
     return `${what} has not answered within the time limit of fetch: raise attemptTimeoutMs, or the headersTimeout of a custom fetch`
+  if (isMalformedResponse(error)) return `${what} has answered with malformed HTTP: ${reason}`
   return `${what} cannot be reached: ${reason}`
 }
