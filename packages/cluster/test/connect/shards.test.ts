@@ -1,5 +1,6 @@
 import { createServer } from 'node:http'
-import { READ_ACL } from '@conclave/client'
+import { createServer as createTcpServer } from 'node:net'
+import { READ_ACL, shutdownOf } from '@conclave/client'
 import { deferred } from '@conclave/core'
 import {
   describeServiceProblem,
@@ -8,7 +9,7 @@ import {
   type ShardLease,
 } from '@conclave/discovery'
 import { eventually } from '@conclave/testing'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { never, serviceScene, textOf } from './service-scene.ts'
 
 const CI = { tags: ['ci'] }
@@ -218,6 +219,42 @@ test('shards - a nested refusal is not repeated', CI, async () => {
   const a = await replica('a')
   hooks.onRequest = () => a.shop.asLeader(() => {})
   expect([await ask(0), a.seen.length > 0]).toEqual(['SERVICE_UNAVAILABLE', true])
+})
+
+test('shards - a call that a shutdown cuts says that its own process owns no shards', CI, async () => {
+  const { replica, ask } = await shardScene(1)
+  const a = await replica('a')
+  await ask(0)
+  await a.stop()
+  const cut = expect(a.shop.fetchOwner('k', '/k')).rejects.toThrow('; this process no longer owns shards')
+  await Promise.all([a.cluster.close(), cut])
+})
+
+test('shards - a replica that shuts down stops waiting for a corrupt shard', CI, async () => {
+  const { replica, hooks, loads } = await shardScene(1)
+  hooks.onLoad = () => Promise.reject(new Error('corrupt'))
+  const a = await replica('a')
+  await eventually(() => loads.length > 1)
+  await replica('b')
+  await eventually(() => loads.some(({ id }) => id === 'b'))
+  const shed = expect(a.shop.fetchOwner('k', '/k', POST)).rejects.toMatchObject({
+    outcome: 'not-applied',
+    message: expect.stringContaining('cannot load it, and this replica is draining'),
+  })
+  shutdownOf(a.cluster.zk).add('leave', () => shed)
+  await Promise.all([a.cluster.close(), shed])
+})
+
+test('shards - an owner that answers with malformed HTTP is not called unreachable', CI, async () => {
+  const shop = (await (await serviceScene()).connect()).service('shop')
+  const server = createTcpServer(socket =>
+    socket.on('error', () => {}).once('data', () => socket.end('nonsense\r\n\r\n')),
+  )
+  onTestFinished(() => void server.close())
+  await shop.register(server.listen(0, '127.0.0.1'), { noticeMs: 0 })
+  void shop.shards(1, () => {}).serve()
+  await expect(shop.fetchOwner('k', '/', POST)).rejects.toThrow('has answered with malformed HTTP')
+  await expect(shop.fetch('/', POST)).rejects.toThrow('has answered with malformed HTTP')
 })
 
 test('shards - one replica serves 1,024 shards', CI, async () => {

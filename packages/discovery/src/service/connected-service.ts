@@ -136,7 +136,9 @@ export class ConnectedService implements ShardedService {
     return this.#send(path, init, request => {
       refuseStream('fetchLeader', request)
       return this.#route.fetch(request).catch((error: unknown) => {
-        throw this.#leader.candidacy === undefined ? error : explainShutdown(this.#zk, request, error)
+        throw this.#leader.candidacy === undefined
+          ? error
+          : explainShutdown(this.#zk, request, error, 'campaigns')
       })
     })
   }
@@ -145,7 +147,9 @@ export class ConnectedService implements ShardedService {
     return this.#send(path, init, request => {
       checkKey('fetchOwner', key)
       refuseStream('fetchOwner', request)
-      return this.#shardRoute.fetch(key, request)
+      return this.#shardRoute.fetch(key, request).catch((error: unknown) => {
+        throw this.#shards === undefined ? error : explainShutdown(this.#zk, request, error, 'owns shards')
+      })
     })
   }
 

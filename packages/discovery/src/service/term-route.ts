@@ -1,13 +1,13 @@
-import type { ZooKeeper } from '@conclave/client'
+import { shutdownOf, type ZooKeeper } from '@conclave/client'
 import { agentVerdict, awaitAgentVerdict, Backoff, deferred, orAborted, TimeoutError } from '@conclave/core'
 import { ServiceUnavailableError } from '../errors.ts'
-import { reasonOf } from '../fetch-failure.ts'
-import { failureOf } from '../provider/service-fetch.ts'
+import { describeFailure, failureOf } from '../provider/service-fetch.ts'
 import type { Address, ServiceRequest } from '../provider/service-request.ts'
 import { isDeclinedBy } from './leader-address.ts'
+import { limitNestedWait } from './nested-call.ts'
 import { ProbeGate, RETRY_DELAYS } from './probe-gate.ts'
 
-/** Marks the refusal of an owner that cannot load its shard. Such a refusal may last. */
+/** Marks the refusal of an owner that cannot load its shard. Such a refusal may last. The value is `again` if the previous owner has failed too. */
 export const NOT_LOADED_HEADER = 'conclave-not-loaded'
 
 /** The leader of a service, or the owner of a shard. */
@@ -67,7 +67,14 @@ export class TermRoute {
 
   async fetch(request: ServiceRequest): Promise<Response> {
     this.#shedIfCrowded()
-    const { signal } = request
+    const limit = limitNestedWait(this.#zk.platform.clock, this.#to)
+    if (limit === undefined) return this.#fetch(request, request.signal)
+    const signal = AbortSignal.any([request.signal ?? [], limit.signal].flat())
+    return this.#fetch(request, signal).finally(limit.cancel)
+  }
+
+  /** The signal ends only the waits between attempts, so it leaves no attempt with an unknown outcome. */
+  async #fetch(request: ServiceRequest, signal: AbortSignal | undefined): Promise<Response> {
     const backoff = new Backoff(this.#zk.platform.random, RETRY_DELAYS)
     const silence = (): string => `${this.#to.holder} has not answered`
     let obstacle = (): string => ''
@@ -112,8 +119,18 @@ export class TermRoute {
   #shedIfCrowded(): void {
     if (agentVerdict()?.isCrowded !== true) return
     if (this.#zk.state === 'connected' && this.#gate.obstacle !== this.#notLoaded) return
-    throw new ServiceUnavailableError(
-      `the request to ${this.#to.title} was not sent: ${this.#explain(this.#notLoaded)}, and this replica has too many pending requests`,
+    throw this.#shedError('has too many pending requests')
+  }
+
+  /** A call to a corrupt shard would hold up the drain until its timeout. */
+  #shedIfDraining(): void {
+    if (agentVerdict()?.state === 'draining' || shutdownOf(this.#zk).hasBegun('leave'))
+      throw this.#shedError('is draining')
+  }
+
+  #shedError(condition: string): ServiceUnavailableError {
+    return new ServiceUnavailableError(
+      `the request to ${this.#to.title} was not sent: ${this.#explain(this.#notLoaded)}, and this replica ${condition}`,
       { outcome: 'not-applied' },
     )
   }
@@ -130,15 +147,16 @@ export class TermRoute {
         { outcome: request.deliveries === 0 ? 'not-applied' : 'unknown' },
       )
     const attempt = await request.send(address, isReplaced)
-    const { response, error, wasSent } = attempt
+    const { response, wasSent } = attempt
     if (response === undefined) {
       request.signal?.throwIfAborted()
       if (!request.mayRepeat || attempt.fault === 'address')
         throw failureOf(to.title, attempt, request.deliveries > 0)
-      return { obstacle: `${to.holder} cannot be reached: ${reasonOf(error)}`, wasDelivered: wasSent }
+      return { obstacle: describeFailure(to.holder, attempt), wasDelivered: wasSent }
     }
     if (!isDeclinedBy(response, to.path, address) || !request.onDeclined(response)) return { response }
     response.body?.cancel().catch(() => {})
+    if (response.headers.get(NOT_LOADED_HEADER) === 'again') this.#shedIfDraining()
     const obstacle = response.headers.has(NOT_LOADED_HEADER) ? this.#notLoaded : to.whenDeclined
     return { obstacle, wasDelivered: false }
   }

@@ -8,21 +8,33 @@ export type Work<L extends Lease = Leadership> = (leadership: L) => unknown
 /** The time in which a service's leader, or the owner of a shard, runs its work and admits requests. */
 export class Term<L extends Lease = Leadership> {
   readonly leadership: L
+  /** The election, or the lock of the shard. */
+  readonly path: string
   readonly #zk: ZooKeeper
-  readonly #path: string
   /** Aborts when the term admits no more requests. */
   readonly #ending = new AbortController()
   readonly #requests = new Set<Promise<unknown>>()
   readonly #finished = deferred()
+  readonly #endListeners = new Set<() => void>()
 
   constructor(zk: ZooKeeper, path: string, leadership: L) {
     this.#zk = zk
-    this.#path = path
+    this.path = path
     this.leadership = leadership
+    this.#ending.signal.addEventListener('abort', () => {
+      for (const listener of this.#endListeners) listener()
+    })
   }
 
   get isAdmitting(): boolean {
     return !this.#ending.signal.aborted && this.leadership.isHeld()
+  }
+
+  /** Calls the listener when the term admits no more requests, or at once if it has ended. Returns a function that removes the listener. */
+  onEnd(listener: () => void): () => void {
+    if (this.#ending.signal.aborted) listener()
+    else this.#endListeners.add(listener)
+    return () => void this.#endListeners.delete(listener)
   }
 
   /** Resolves when the term has ended, and its work and requests have finished. Rejects if the work fails before the end. */
@@ -67,7 +79,7 @@ export class Term<L extends Lease = Leadership> {
 
   /** Declines new requests, and aborts the signal of the work. The admitted requests keep their leadership. */
   end(reason: 'closed' | 'released'): void {
-    this.#ending.abort(new LeaseEndedError(`the leadership of ${this.#path}`, reason))
+    this.#ending.abort(new LeaseEndedError(`the leadership of ${this.path}`, reason))
   }
 
   /** Ends the term. Resolves when it has finished, or after `timeoutMs`. */
@@ -83,6 +95,6 @@ export class Term<L extends Lease = Leadership> {
   }
 
   #warn(message: string): void {
-    shutdownOf(this.#zk).warn(message, { path: this.#path })
+    shutdownOf(this.#zk).warn(message, { path: this.path })
   }
 }

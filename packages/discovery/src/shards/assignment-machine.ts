@@ -1,8 +1,10 @@
 // The rule that assigns shards. A rolling restart should move each shard once, so a new member stays empty until its predecessor
 // leaves, or has named it as its successor. The rule compares no versions, so it also fits rollbacks and Kubernetes.
+// A shard that fails to load visits each ready member once, and stays with the last.
 
 import { assert, type Machine } from '@conclave/core'
 import type { Assignment } from '@conclave/recipes'
+import { LoadHistory } from './load-history.ts'
 import type { MemberStatus } from './shard-records.ts'
 
 /** A member is settled after it has been ready for this time. A rolling restart may overlap two replicas for almost as long. */
@@ -13,6 +15,8 @@ export const REBALANCE_DELAY_MS = 500
 
 /** Orphaned shards go to the members in the first of these states that any member has. */
 const TAKERS = ['ready', 'trial', 'unready', 'draining'] as const
+
+type Shares = ReadonlyMap<string, number[]>
 
 type Members = ReadonlyMap<string, MemberStatus>
 
@@ -31,6 +35,7 @@ export interface AssignmentEffect {
 export class AssignmentMachine implements Machine<AssignmentEvent, AssignmentEffect> {
   wakeAtMs: number | undefined
   readonly #count: number
+  readonly #history = new LoadHistory()
   /** For each member, since when this writer has seen it as ready, or as not ready. */
   #since = new Map<string, { readonly isReady: boolean; readonly atMs: number }>()
   #rebalanceAtMs: number | undefined
@@ -47,6 +52,7 @@ export class AssignmentMachine implements Machine<AssignmentEvent, AssignmentEff
     nowMs,
   }: AssignmentEvent & { readonly nowMs: number }): readonly AssignmentEffect[] {
     this.#noteStates(members, nowMs)
+    this.#history.update(owners, members, nowMs)
     const present = new Map([...members].filter(([name]) => heirOf(name, members) === name))
     const takers = TAKERS.map(state => namesIn(state, present)).find(names => names.length > 0) ?? []
     const evictions = new Map(
@@ -57,9 +63,16 @@ export class AssignmentMachine implements Machine<AssignmentEvent, AssignmentEff
     const orphans: number[] = []
     for (let shard = 0; shard < this.#count; shard++)
       (this.#shares.get(heirOf(owners[shard] ?? '', members)) ?? orphans).push(shard)
-    if (takers.length > 0) for (const shard of orphans) this.#emptiest(takers).push(shard)
+    const trusted = takers.filter(name => !this.#history.isOnProbation(name))
+    if (takers.length > 0)
+      for (const shard of orphans) emptiest(this.#shares, trusted.length > 0 ? trusted : takers).push(shard)
+    this.#moveFailing(owners, present)
     this.#rebalance(present, nowMs)
-    const wakeAtMs = Math.min(this.#rebalanceAtMs ?? Infinity, ...keepers.map(name => evictions.get(name)!))
+    const wakeAtMs = Math.min(
+      this.#rebalanceAtMs ?? Infinity,
+      this.#history.wakeAtMs,
+      ...keepers.map(name => evictions.get(name)!),
+    )
     this.wakeAtMs = wakeAtMs === Infinity ? undefined : wakeAtMs
     if (takers.length === 0) return []
     const next = new Array<string>(this.#count)
@@ -85,25 +98,36 @@ export class AssignmentMachine implements Machine<AssignmentEvent, AssignmentEff
     return Math.max(sinceMs(name), Math.min(...namesIn('ready', members).map(sinceMs))) + intervalMs
   }
 
-  #rebalance(members: Members, nowMs: number): void {
+  /** A member on trial keeps its failing shards, because they return to its predecessor if the trial fails. */
+  #moveFailing(owners: Assignment, members: Members): void {
     const ready = namesIn('ready', members)
+    for (const shard of this.#history.failing) {
+      const owner = owners[shard]!
+      const share = this.#shares.get(owner) ?? []
+      const untried = ready.filter(name => !this.#history.hasFailed(name, shard))
+      if (untried.length === 0 || !share.includes(shard) || members.get(owner)!.state === 'trial') continue
+      share.splice(share.indexOf(shard), 1)
+      emptiest(this.#shares, untried).push(shard)
+    }
+  }
+
+  /** Broken shards neither move nor count, so the tour of a corrupt shard moves no other shard. */
+  #rebalance(members: Members, nowMs: number): void {
+    const { broken } = this.#history
+    const ready = namesIn('ready', members).filter(name => !this.#history.isOnProbation(name))
     const settled = ready.filter(name => members.get(name)!.isSettled)
     const fed = settled.length > 0 ? settled : ready
-    const isUneven = (): boolean => fed.length > 0 && this.#fullest().length - this.#emptiest(fed).length > 1
+    const working: Shares = new Map(
+      [...this.#shares].map(([name, shards]) => [name, shards.filter(shard => !broken.has(shard))]),
+    )
+    const isUneven = (): boolean =>
+      fed.length > 0 && fullest(working).length - emptiest(working, fed).length > 1
     this.#rebalanceAtMs = isUneven() ? (this.#rebalanceAtMs ?? nowMs + REBALANCE_DELAY_MS) : undefined
     if (nowMs < (this.#rebalanceAtMs ?? Infinity)) return
     this.#rebalanceAtMs = undefined
-    while (isUneven()) this.#emptiest(fed).push(this.#fullest().pop()!)
-  }
-
-  /** The newest member wins a tie, because a restart replaces it last. */
-  #emptiest(names: readonly string[]): number[] {
-    return names.map(name => this.#shares.get(name)!).reduce((a, b) => (b.length <= a.length ? b : a))
-  }
-
-  /** The oldest member wins a tie. */
-  #fullest(): number[] {
-    return [...this.#shares.values()].reduce((a, b) => (b.length > a.length ? b : a))
+    while (isUneven()) emptiest(working, fed).push(fullest(working).pop()!)
+    for (const [name, shards] of this.#shares)
+      this.#shares.set(name, [...working.get(name)!, ...shards.filter(shard => broken.has(shard))])
   }
 
   validate(): void {
@@ -118,6 +142,16 @@ export class AssignmentMachine implements Machine<AssignmentEvent, AssignmentEff
   inspect(): unknown {
     return Object.fromEntries([...this.#shares].map(([name, shards]) => [name, shards.length]))
   }
+}
+
+/** The newest member wins a tie, because a restart replaces it last. */
+function emptiest(shares: Shares, names: readonly string[]): number[] {
+  return names.map(name => shares.get(name)!).reduce((a, b) => (b.length <= a.length ? b : a))
+}
+
+/** The oldest member wins a tie. */
+function fullest(shares: Shares): number[] {
+  return [...shares.values()].reduce((a, b) => (b.length > a.length ? b : a))
 }
 
 function namesIn(state: MemberStatus['state'], members: Members): string[] {

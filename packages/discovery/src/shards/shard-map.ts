@@ -26,6 +26,15 @@ export class ShardMap {
     return (this.members.get(name ?? '')?.state ?? 'leaving') === 'leaving' ? undefined : name
   }
 
+  /** Whether another member has working shards to spare for this member. Rebalancing feeds no unready member. */
+  hasSpareFor(name: string): boolean {
+    if (this.members.get(name)?.state === 'unready') return false
+    return [...this.members].some(
+      ([other, { failing = [] }]) =>
+        other !== name && this.owners.filter(owner => owner === other).length - failing.length > 1,
+    )
+  }
+
   get isComplete(): boolean {
     return Array.from({ length: this.count ?? 1 }, (_, shard) => this.ownerOf(shard)).every(Boolean)
   }

@@ -4,7 +4,12 @@ import { childPath } from '@conclave/protocol'
 import { PersistentNode } from '@conclave/recipes'
 import type { Candidacy } from '../service/candidacy.ts'
 import { SETTLE_MS } from './assignment-machine.ts'
-import { encodeMember, type MemberStatus, type ShardPaths } from './shard-records.ts'
+import { encodeMember, type MemberRecord, type MemberStatus, type ShardPaths } from './shard-records.ts'
+
+/** The loads of many shards end together, and every caller rereads the member after each write. */
+const LOADS_DELAY_MS = 50
+
+type Loads = Pick<MemberRecord, 'failing' | 'slowestLoadMs'>
 
 export interface ShardMemberOptions {
   readonly name: string
@@ -18,6 +23,7 @@ export interface ShardMemberOptions {
 export class ShardMember {
   readonly #zk: ZooKeeper
   readonly #paths: ShardPaths
+  readonly #name: string
   readonly #candidacy: Candidacy
   readonly #node: PersistentNode
   #offs: readonly (() => void)[] = []
@@ -26,10 +32,15 @@ export class ShardMember {
   #isSettled = false
   #isLeaving = false
   #successor: string | undefined
+  /** Set if the agent wants this replica to get its share before it has settled. */
+  #isSummoned = false
+  #loads: Loads = {}
+  #loadsTimer: Timer | undefined
 
   constructor(zk: ZooKeeper, paths: ShardPaths, { name, candidacy, prepare, onRefused }: ShardMemberOptions) {
     this.#zk = zk
     this.#paths = paths
+    this.#name = name
     this.#candidacy = candidacy
     this.#node = new PersistentNode(zk, childPath(paths.members, name), { ensureParent: prepare })
     this.#node.on('refused', onRefused)
@@ -39,7 +50,9 @@ export class ShardMember {
     this.#offs = [
       this.#candidacy.readiness.onChange(() => this.#publish()),
       onHandOverNotice(({ election, to }) => {
-        if (election === this.#paths.folder) this.#successor = to
+        if (election !== this.#paths.folder) return
+        if (to === this.#name) this.#isSummoned = true
+        else this.#successor = to
         this.#publish()
       }),
       // A host that was cut off may be cut off again, so it must settle anew.
@@ -52,6 +65,15 @@ export class ShardMember {
     await this.#node.start({ signal })
   }
 
+  setLoads(loads: Loads): void {
+    if (JSON.stringify(loads) === JSON.stringify(this.#loads)) return
+    this.#loads = loads
+    this.#loadsTimer ??= this.#zk.platform.clock.setTimer(LOADS_DELAY_MS, () => {
+      this.#loadsTimer = undefined
+      this.#publish()
+    })
+  }
+
   /** Asks the writer to move all shards away. The znode stays, so that callers keep waiting for the admitted requests. */
   leave(): void {
     this.#isLeaving = true
@@ -60,6 +82,7 @@ export class ShardMember {
 
   async close(): Promise<void> {
     for (const off of this.#offs) off()
+    this.#loadsTimer?.cancel()
     this.#unsettle()
     // After a refusal, the end of the session removes the znode.
     await this.#node.close().catch(() => {})
@@ -83,7 +106,8 @@ export class ShardMember {
       process: processName(),
       address: this.#candidacy.address,
       ...health,
-      isSettled: this.#isSettled || undefined,
+      ...this.#loads,
+      isSettled: this.#isSettled || this.#isSummoned || undefined,
       successor: this.#successor,
     })
     if (data !== this.#node.data) this.#node.setData(data).catch(() => {})
@@ -92,6 +116,7 @@ export class ShardMember {
   #settleLater(): Timer {
     const settle = (): void => {
       this.#isSettled = true
+      this.#isSummoned = false
       this.#publish()
     }
     return this.#zk.platform.clock.setTimer(SETTLE_MS, settle, { unref: true })

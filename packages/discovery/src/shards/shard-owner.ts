@@ -1,11 +1,13 @@
 import { checkDuration, shutdownOf, type ZooKeeper } from '@conclave/client'
-import { checkOptions, UsageError, type OptionNames } from '@conclave/core'
-import { NotLeaderError } from '../errors.ts'
+import { checkOptions, reportToAgent, UsageError, type OptionNames } from '@conclave/core'
+import { amended, NotLeaderError } from '../errors.ts'
 import { mayStart, resignAtShutdown, untilRequestsDrained, type Candidacy } from '../service/candidacy.ts'
 import { senderOf } from '../service/leader-address.ts'
+import { runEnclosing } from '../service/nested-call.ts'
 import { NOT_LOADED_HEADER } from '../service/term-route.ts'
 import { checkCount, checkKey, shardOf } from './shard-key.ts'
 import { lockOf, type ShardPaths } from './shard-records.ts'
+import type { ShardSlot } from './shard-slot.ts'
 import { ShardTenure } from './shard-tenure.ts'
 import type { OwnedShard, ShardLease, Shards, ShardServeOptions } from './shards.ts'
 
@@ -37,6 +39,7 @@ export class ShardOwner<State> implements Shards<State> {
     this.count = options.count
     this.#zk = zk
     this.#options = options
+    reportToAgent({ type: 'shardsDeclared', path: options.paths.folder })
   }
 
   get isServing(): boolean {
@@ -91,16 +94,22 @@ export class ShardOwner<State> implements Shards<State> {
     const slot = this.#tenure?.slots.get(shard)
     if (slot !== undefined && slot.phase !== 'serving') await slot.untilDecided()
     const admitting = slot?.admitting
-    if (admitting === undefined) throw this.#refusal(shard, slot?.isFailing === true)
-    return admitting.term.track(() => work(admitting.owned))
+    if (admitting === undefined) throw this.#refusal(shard, slot)
+    const { term, owned } = admitting
+    return term.track(() => runEnclosing(term, this.#titleOf(shard), () => work(owned)))
   }
 
-  #refusal(shard: number, isFailing: boolean): NotLeaderError {
-    const { paths, serviceName, candidacy } = this.#options
+  #titleOf(shard: number): string {
+    return `shard ${shard} of ${this.#options.serviceName}`
+  }
+
+  #refusal(shard: number, slot: ShardSlot<State> | undefined): Error {
+    const { paths, candidacy } = this.#options
     const address = candidacy()?.address
-    const what = `shard ${shard} of ${serviceName}${isFailing ? ', because it cannot load that shard' : ''}`
+    const what = `${this.#titleOf(shard)}${slot?.isFailing ? ', because it cannot load that shard' : ''}`
     const error = new NotLeaderError(what, address && senderOf(lockOf(paths, shard), address))
-    if (isFailing) Object.assign(error.headers, { [NOT_LOADED_HEADER]: 'true' })
-    return error
+    if (slot?.isFailing)
+      Object.assign(error.headers, { [NOT_LOADED_HEADER]: slot.isCorrupt ? 'again' : 'true' })
+    return amended(error, { message: `this process is not the owner of ${what}` })
   }
 }

@@ -34,11 +34,15 @@ export interface MemberStatus {
   readonly intervalMs?: number | undefined
   /** The member that replaces this one in a restart. */
   readonly successor?: string | undefined
+  /** Its shards that another member should try, because their loads throw or hang. */
+  readonly failing?: readonly number[] | undefined
 }
 
 export interface MemberRecord extends MemberStatus {
   /** `host:pid`. */
   readonly process: string
+  /** How long its slowest successful load has taken, rounded up to a second. */
+  readonly slowestLoadMs?: number | undefined
   /** `id` is the ID of its instance in the registry. */
   readonly address: Address & { readonly id: string }
 }
@@ -85,7 +89,8 @@ export function encodeMember({ address: { id, address, port, sslPort }, ...rest 
 
 /** Returns `undefined` for a newer format, and for the data of other programs. */
 export function decodeMember(data: Uint8Array | null): MemberRecord | undefined {
-  const { format, id, process, state, isSettled, intervalMs, successor } = fieldsOf(data)
+  const { format, id, process, state, isSettled, intervalMs, successor, failing, slowestLoadMs } =
+    fieldsOf(data)
   const address = decodeAddress(data)
   if (format !== FORMAT || address === undefined || typeof process !== 'string') return undefined
   return {
@@ -95,6 +100,8 @@ export function decodeMember(data: Uint8Array | null): MemberRecord | undefined 
     isSettled: isSettled === true,
     intervalMs: typeof intervalMs === 'number' ? intervalMs : undefined,
     successor: typeof successor === 'string' ? successor : undefined,
+    failing: Array.isArray(failing) ? failing.filter(isCount) : undefined,
+    slowestLoadMs: isCount(slowestLoadMs) ? slowestLoadMs : undefined,
   }
 }
 

@@ -1,6 +1,7 @@
 import { shutdownOf, type ZooKeeper } from '@conclave/client'
-import { deferred, messageOf, orAborted, TimeoutError, type Deferred } from '@conclave/core'
+import { deferred, messageOf, orAborted, TimeoutError, type Deferred, type Timer } from '@conclave/core'
 import type { Lease, OwnedPartition } from '@conclave/recipes'
+import { nameOf } from '../service/candidacy.ts'
 import { Term } from '../service/term.ts'
 import { FailureMark } from './failure-mark.ts'
 import { lockOf, type ShardPaths } from './shard-records.ts'
@@ -12,19 +13,28 @@ export const LOCK_WAIT_MS = 1_000
 /** A load that takes longer is a problem, and its requests wait at their callers. The load itself continues. */
 export const SLOW_LOAD_MS = 10_000
 
+/** A load hangs after this time, which leaves half of the default timeout of `fetchOwner` to the next owner. */
+export const HUNG_LOAD_MS = 15_000
+
+/** A load does not hang before it has taken this many times as long as the slowest successful load. */
+const HUNG_LOAD_FACTOR = 1.5
+
 export interface SlotContext<State> {
   readonly zk: ZooKeeper
   readonly paths: ShardPaths
   readonly load: (lease: ShardLease) => State | PromiseLike<State>
   readonly onChange: () => void
-  /** The load has thrown, although the shard's previous load had worked. */
-  readonly onNewFailure: (shard: number, error: unknown) => void
+  /** The slowest successful load of any replica. No load hangs while this is `undefined`. */
+  readonly slowestLoadMs: () => number | undefined
+  readonly onLoaded: (durationMs: number) => void
+  /** The load has thrown or hangs, although the shard's previous load had worked. The text is for the agent. */
+  readonly onNewFailure: (failure: string) => void
 }
 
 /** One shard at one replica, from its assignment until it moves away. Each lease in this time has its own term and its own load. */
 export class ShardSlot<State> {
   /** `failed` lasts through the retries, until a load succeeds. */
-  phase: 'waiting' | 'loading' | 'slow' | 'failed' | 'serving' | 'moved' = 'waiting'
+  phase: 'waiting' | 'loading' | 'slow' | 'hung' | 'failed' | 'serving' | 'moved' = 'waiting'
   readonly #context: SlotContext<State>
   readonly #shard: number
   #serving: { readonly term: Term<Lease>; readonly owned: OwnedShard<State> } | undefined
@@ -44,7 +54,16 @@ export class ShardSlot<State> {
   }
 
   get isFailing(): boolean {
-    return this.phase === 'slow' || this.phase === 'failed'
+    return this.phase === 'slow' || this.needsOtherOwner
+  }
+
+  get needsOtherOwner(): boolean {
+    return this.phase === 'hung' || this.phase === 'failed'
+  }
+
+  /** Whether the load throws here, and had failed at the previous owner too. */
+  get isCorrupt(): boolean {
+    return this.phase === 'failed' && this.#wasBroken === true
   }
 
   /** Set while the shard admits requests. */
@@ -81,27 +100,34 @@ export class ShardSlot<State> {
   }
 
   async #load(term: Term<Lease>, held: Lease): Promise<void> {
-    const { zk, paths, load, onNewFailure } = this.#context
+    const { zk, paths, load, onLoaded, onNewFailure } = this.#context
+    const { clock } = zk.platform
     const shard = this.#shard
     const mark = new FailureMark(zk, paths, shard, term.leadership)
     void mark.existed.then(existed => (this.#wasBroken ??= existed))
     if (this.phase !== 'failed') this.#enter('loading')
-    const timer = zk.platform.clock.setTimer(SLOW_LOAD_MS, () => {
+    const startMs = clock.nowMs()
+    // A move does not wait for a slow load, because the load may never end.
+    const abandoning = new AbortController()
+    let timer: Timer | undefined = clock.setTimer(SLOW_LOAD_MS, () => {
       if (!term.isAdmitting) return
       if (this.phase === 'loading') this.#enter('slow')
       void mark.set(new TimeoutError(`the load of shard ${shard}`, SLOW_LOAD_MS))
+      term.onEnd(() => abandoning.abort())
+      timer = this.#watchForHang()
     })
-    held.signal.addEventListener('abort', () => timer.cancel())
+    held.signal.addEventListener('abort', () => timer?.cancel())
     try {
-      const state = await load({ ...held, shard })
-      timer.cancel()
+      const state = await orAborted(Promise.resolve(load({ ...held, shard })), abandoning.signal)
+      timer?.cancel()
       if (held.signal.aborted) return
       this.#serving = { term, owned: { ...term.leadership, shard, state } }
       this.#wasBroken = false
+      onLoaded(clock.nowMs() - startMs)
       this.#enter('serving')
       await mark.clear()
     } catch (error) {
-      timer.cancel()
+      timer?.cancel()
       if (held.signal.aborted) return
       await mark.set(error)
       if (this.phase !== 'failed') {
@@ -109,11 +135,26 @@ export class ShardSlot<State> {
           path: lockOf(paths, shard),
           reason: messageOf(error),
         })
-        if (!this.#wasBroken) onNewFailure(shard, error)
+        if (!this.#wasBroken) onNewFailure(`the load of shard ${shard} has thrown ${nameOf(error)}`)
       }
       this.#enter('failed')
       throw error
     }
+  }
+
+  /** Starts when the load becomes slow. A shard that was too slow for its previous owner stays here, so that its load can finish. */
+  #watchForHang(): Timer | undefined {
+    const { zk, slowestLoadMs, onNewFailure } = this.#context
+    const slowestMs = slowestLoadMs()
+    if (slowestMs === undefined || this.#wasBroken !== false) return undefined
+    const limitMs = Math.max(HUNG_LOAD_MS, HUNG_LOAD_FACTOR * slowestMs)
+    return zk.platform.clock.setTimer(limitMs - SLOW_LOAD_MS, () => {
+      if (this.phase !== 'slow') return
+      onNewFailure(
+        `the load of shard ${this.#shard} has not finished in ${limitMs / 1_000} s, although earlier loads took at most ${slowestMs / 1_000} s`,
+      )
+      this.#enter('hung')
+    })
   }
 
   #enter(phase: ShardSlot<State>['phase']): void {

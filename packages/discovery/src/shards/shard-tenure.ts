@@ -32,7 +32,11 @@ export class ShardTenure<State> {
   readonly #locks: PartitionMember
   readonly #slotContext: SlotContext<State>
   readonly #stopping = new AbortController()
-  #map: { readonly version: number; readonly isComplete: boolean } = { version: -1, isComplete: false }
+  #map = { version: -1, isComplete: false, hasSpare: false }
+  /** The slowest successful load of this replica, and of any member that it has seen. 0 if there was none. */
+  readonly #slowestMs = { own: 0, seen: 0 }
+  /** Set if the service has another count. The agent may show this text, unlike the message of any other error. */
+  #wrongCount: string | undefined
   /** The first shard that has newly failed to load. */
   #loadFailure: string | undefined
   #failure: { readonly error: unknown } | undefined
@@ -57,8 +61,12 @@ export class ShardTenure<State> {
       paths,
       load,
       onChange: () => this.#report(),
-      onNewFailure: (shard, error) => {
-        this.#loadFailure ??= `the load of shard ${shard} has thrown ${nameOf(error)}`
+      slowestLoadMs: () => Math.max(this.#slowestMs.own, this.#slowestMs.seen) || undefined,
+      onLoaded: durationMs => {
+        this.#slowestMs.own = Math.max(this.#slowestMs.own, 1_000, Math.ceil(durationMs / 1_000) * 1_000)
+      },
+      onNewFailure: failure => {
+        this.#loadFailure ??= failure
       },
     }
   }
@@ -84,7 +92,9 @@ export class ShardTenure<State> {
     reportToAgent({
       type: 'shardsEnded',
       path: paths.folder,
-      error: this.#failure && nameOf(this.#failure.error),
+      error:
+        this.#failure &&
+        nameOf(this.#failure.error) + (this.#wrongCount === undefined ? '' : `: ${this.#wrongCount}`),
     })
     if (this.#failure !== undefined) throw this.#failure.error
   }
@@ -113,10 +123,11 @@ export class ShardTenure<State> {
 
   #checkCount(stored: number): void {
     const { serviceName, count } = this.#options
-    if (stored !== count)
-      throw new UsageError(
-        `the service ${serviceName} has ${stored} shards, not ${count}: the count is permanent, so pass ${stored} or use another service name`,
-      )
+    if (stored === count) return
+    this.#wrongCount = `the service ${serviceName} has ${stored} shards, not ${count}`
+    throw new UsageError(
+      `${this.#wrongCount}: the count is permanent, so pass ${stored} or use another service name`,
+    )
   }
 
   #obey(map: ShardMap): void {
@@ -130,7 +141,9 @@ export class ShardTenure<State> {
       if (owner === this.#name && !this.slots.has(shard))
         this.slots.set(shard, new ShardSlot(this.#slotContext, shard))
     })
-    this.#map = { version: map.version, isComplete: map.isComplete }
+    this.#map = { version: map.version, isComplete: map.isComplete, hasSpare: map.hasSpareFor(this.#name) }
+    for (const { slowestLoadMs = 0 } of map.members.values())
+      this.#slowestMs.seen = Math.max(this.#slowestMs.seen, slowestLoadMs)
     for (const [, slot] of moved) slot.onMoved()
     this.#locks.obey(owners)
     this.#report()
@@ -151,6 +164,12 @@ export class ShardTenure<State> {
     if (this.#stopping.signal.aborted) return
     const { paths, serviceName } = this.#options
     const slots = [...this.slots.values()]
+    const failing = [...this.slots].flatMap(([shard, { needsOtherOwner }]) => (needsOtherOwner ? shard : []))
+    const areAllFailing = slots.every(({ isFailing }) => isFailing)
+    this.#member.setLoads({
+      failing: failing.length > 0 ? failing : undefined,
+      slowestLoadMs: this.#slowestMs.own || undefined,
+    })
     const report = {
       type: 'shards',
       path: paths.folder,
@@ -159,7 +178,8 @@ export class ShardTenure<State> {
       version: this.#map.version,
       assigned: slots.length,
       isLoading: !this.#map.isComplete || slots.some(({ isLoading }) => isLoading),
-      areAllFailing: slots.every(({ isFailing }) => isFailing),
+      areAllFailing,
+      lacksShare: this.#map.hasSpare && failing.length === slots.length,
       failure: this.#loadFailure,
     } as const
     const text = JSON.stringify(report)

@@ -43,6 +43,7 @@ export interface Shards<State> {
    * Calls the function if this process owns the key's shard, once that shard has loaded. Otherwise it rejects with `NotLeaderError`.
    * The shard does not move until the function has returned, for at most `drainTimeoutMs`. Calls for one key may run concurrently.
    * A frozen process can resume the function after the shard has moved, so pass `fencingToken` to your storage.
+   * Once the shard moves, a `fetchOwner` or `fetchLeader` inside the function stops waiting, and rejects with `ServiceUnavailableError`.
    * Put the whole request handler inside one call, because `fetchOwner` repeats the request after that error.
    */
   asOwner<Result>(key: string, work: (owned: OwnedShard<State>) => Result | Promise<Result>): Promise<Result>

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { AssignmentMachine, REBALANCE_DELAY_MS, SETTLE_MS } from '../../src/shards/assignment-machine.ts'
+import { PROBATION_MS } from '../../src/shards/load-history.ts'
 import { shardOf } from '../../src/shards/shard-key.ts'
 import type { MemberStatus } from '../../src/shards/shard-records.ts'
 
@@ -209,3 +210,47 @@ test.each([
     }
   },
 )
+
+function failAll(group: Group, name: string): void {
+  group.set(name, { state: 'ready', failing: group.shardsOf(name) })
+  group.set(name)
+}
+
+test('assignment - a member that cannot load its shards loses them, and gets others ever more rarely', () => {
+  const group = new Group(8, 'ab')
+  for (const probationMs of [PROBATION_MS, 2 * PROBATION_MS]) {
+    failAll(group, 'b')
+    group.wait(probationMs)
+    expect(group.shares).toEqual({ a: 8, b: 0 })
+    group.wait(REBALANCE_DELAY_MS)
+    expect(group.shares).toEqual({ a: 4, b: 4 })
+  }
+})
+
+test('assignment - a corrupt shard visits each member once, and moves no other shard', () => {
+  const group = new Group(9, 'abc')
+  const visited: string[] = []
+  for (let round = 0; round < 3; round++) {
+    const owner = group.owners[0]!
+    visited.push(owner)
+    group.set(owner, { state: 'ready', failing: [0] })
+    group.wait(2 * REBALANCE_DELAY_MS)
+  }
+  group.wait(100 * PROBATION_MS)
+  expect([visited.sort(), group.moves]).toEqual([['a', 'b', 'c'], 2])
+})
+
+test('assignment - shards without an owner avoid a member on probation', () => {
+  const group = new Group(9, 'abc')
+  failAll(group, 'c')
+  group.remove('a')
+  expect(group.shares).toEqual({ b: 9, c: 0 })
+})
+
+test('assignment - a member on trial keeps its failing shards', () => {
+  const group = new Group(4, 'ab')
+  group.set('c', { state: 'trial' })
+  group.set('a', { state: 'ready', successor: 'c' })
+  group.set('c', { state: 'trial', failing: group.shardsOf('c') })
+  expect(group.shares).toEqual({ a: 0, b: 2, c: 2 })
+})

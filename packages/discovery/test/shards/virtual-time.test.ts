@@ -2,12 +2,15 @@ import { ZooKeeper } from '@conclave/client'
 import { sleep } from '@conclave/core'
 import { SimulatedServer } from '@conclave/testing'
 import { expect, onTestFinished, test } from 'vitest'
+import { ServiceRequest } from '../../src/provider/service-request.ts'
+import { NESTED_WAIT_MS } from '../../src/service/nested-call.ts'
 import { OwnReadiness } from '../../src/service/own-readiness.ts'
+import { TermRoute } from '../../src/service/term-route.ts'
 import { REBALANCE_DELAY_MS, SETTLE_MS } from '../../src/shards/assignment-machine.ts'
 import { readShardOutages, readShardSummaries } from '../../src/shards/read-shards.ts'
 import { ShardOwner } from '../../src/shards/shard-owner.ts'
-import { shardPathsOf } from '../../src/shards/shard-records.ts'
-import { SLOW_LOAD_MS } from '../../src/shards/shard-slot.ts'
+import { lockOf, shardPathsOf } from '../../src/shards/shard-records.ts'
+import { HUNG_LOAD_MS, SLOW_LOAD_MS } from '../../src/shards/shard-slot.ts'
 import type { ShardLease } from '../../src/shards/shards.ts'
 
 /** Replicas without HTTP servers. */
@@ -37,10 +40,11 @@ async function start(count: number) {
         load,
         candidacy,
       })
-      void shards.serve()
+      const stopping = new AbortController()
+      void shards.serve({ signal: stopping.signal })
       // Each call lets only a limited number of round trips pass.
       for (let step = 0; step < 10; step++) await simulated.clock.advance(10)
-      return { process, zk, shards }
+      return { process, zk, shards, stop: () => stopping.abort() }
     },
     shares: async () => (await readShardSummaries(observer))[0]!.replicas.map(({ shards }) => shards),
     outages: () => readShardOutages(observer, undefined),
@@ -89,4 +93,52 @@ test('shards - a new replica gets shards once it has settled, and settles anew i
   expect(await shares()).toEqual([4, 0])
   await clock.advance(5_000)
   expect(await shares()).toEqual([2, 2])
+})
+
+test.each([
+  ['throws', () => Promise.reject(new Error('bad')), 1_000],
+  ['hangs', () => new Promise(() => {}), HUNG_LOAD_MS + 1_000],
+])('shards - a shard returns from a replica whose load %s', async (_, load, waitMs) => {
+  const { clock, replica, shares, outages } = await start(2)
+  await replica()
+  let loads = 0
+  await replica(() => (loads++, load()))
+  await clock.advance(REBALANCE_DELAY_MS + waitMs)
+  expect([loads > 0, await shares(), await outages()]).toEqual([true, [2, 0], []])
+})
+
+test('shards - a load that is as slow as the earlier loads does not hang', async () => {
+  const { clock, replica, shares } = await start(2)
+  let loads = 0
+  const load = () => (loads++, sleep(clock, HUNG_LOAD_MS + 5_000))
+  await replica(load)
+  await clock.advance(2 * HUNG_LOAD_MS)
+  await replica(load)
+  await clock.advance(3 * HUNG_LOAD_MS)
+  expect([loads, await shares()]).toEqual([3, [1, 1]])
+})
+
+/** Waits for the owner of a shard that never gets one. */
+function callVacant(zk: ZooKeeper, shard: number): Promise<unknown> {
+  const texts = { serviceName: 'shop', title: 'its owner', holder: '', whenVacant: '', whenDeclined: '' }
+  const route = new TermRoute(zk, { path: lockOf(shardPathsOf('shop'), shard), ...texts })
+  return route.fetch(new ServiceRequest({ clock: zk.platform.clock, fetch }, '/', {}))
+}
+
+test.each([
+  ['the same shard', 0, 0],
+  ['another shard', 1, NESTED_WAIT_MS],
+])('shards - a nested call to %s does not hold up a move', async (_, shard, waitMs) => {
+  const { clock, replica } = await start(1)
+  const [a, b] = [await replica(), await replica()]
+  const errors: unknown[] = []
+  a.shards.asOwner('key', () => callVacant(a.zk, shard)).catch(error => errors.push(error))
+  await a.shards.asOwner('key', () => void callVacant(a.zk, shard).catch(error => errors.push(error)))
+  await clock.advance(5_000)
+  expect(errors).toEqual([])
+  a.stop()
+  await clock.advance(waitMs + 100)
+  expect(errors).toMatchObject([{ code: 'SERVICE_UNAVAILABLE', outcome: 'not-applied', retryable: true }])
+  expect(await b.shards.asOwner('key', () => 'moved')).toBe('moved')
+  await expect(a.shards.asOwner('key', () => {})).rejects.toThrow('is not the owner of shard 0 of shop')
 })

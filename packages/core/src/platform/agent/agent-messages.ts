@@ -51,6 +51,8 @@ export interface ShardsReport {
   /** Whether one of these shards has neither loaded nor failed yet, or any shard still waits for its assignment. */
   readonly isLoading: boolean
   readonly areAllFailing: boolean
+  /** Whether the replica has no working shard, although rebalancing could give it some. */
+  readonly lacksShare?: boolean | undefined
   /** Set once a shard has failed here whose previous load had worked. It has the error's name and code, but not its message. */
   readonly failure?: string | undefined
 }
@@ -82,6 +84,8 @@ export type ReplicaReport =
   /** The candidacy has ended. `error` has the name and the code of a rejection, but not its message, which may be secret. */
   | { readonly type: 'resigned'; readonly election: string; readonly error?: string | undefined }
   | { readonly type: 'handOverFailed'; readonly election: string }
+  /** The program has called `shards`, so `serve` should follow. */
+  | { readonly type: 'shardsDeclared'; readonly path: string }
   | ShardsReport
   /** `serve` has ended. `error` is like that of `resigned`. */
   | { readonly type: 'shardsEnded'; readonly path: string; readonly error?: string | undefined }
@@ -115,7 +119,8 @@ export interface AgentVerdict {
 
 /**
  * Asks a leader to queue again with a priority, and to hand over to the candidate with the address `to`. With the path of a
- * service's shards as `election`, it asks an owner to pass its shards to the member `to`.
+ * service's shards as `election`, it asks an owner to pass its shards to the member `to`. If `to` is the replica itself,
+ * the replica asks for its share of the shards at once.
  *
  * @internal
  */
