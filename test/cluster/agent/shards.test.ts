@@ -101,6 +101,27 @@ test('shards - without an overlap, a release that cannot load them is rolled bac
   expect(await versions()).toEqual(['one'])
 })
 
+test('shards - without an overlap, a release that loads no shard costs one replica', async () => {
+  const files = { 'broken/app.mjs': rooms('broken', "throw new Error('broken')") }
+  const { deploy, versions } = await start('--no-overlap', files)
+  for (let attempt = 0; attempt < 2; attempt++) {
+    expect(await deploy('broken')).toMatchObject({ code: 1, text: expect.stringContaining('has thrown') })
+    expect(await versions()).toEqual(['one'])
+  }
+  expect(await deploy('v2')).toMatchObject({ code: 0 })
+  expect(await versions()).toEqual(['two'])
+})
+
+test('shards - a restart with another count names both counts', async () => {
+  const { deploy } = await start('--rollback', {
+    'more/app.mjs': rooms('more').replace(`shards(${COUNT}`, 'shards(9'),
+  })
+  expect(await deploy('more')).toMatchObject({
+    code: 1,
+    text: expect.stringContaining('has 8 shards, not 9'),
+  })
+})
+
 test('shards - those of a stopped program are no problem, but those of a lost one are', async () => {
   const { conclave, summary, versions, name, cluster } = await start('--rollback')
   const run = async (words: string) => {

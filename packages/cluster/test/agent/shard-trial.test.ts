@@ -70,7 +70,7 @@ test('shard trial - a new version without shards passes with a warning', () => {
   serve(script, 1, { assigned: 4 })
   script.restart()
   script.bringUp(2)
-  script.wait(CANDIDACY_TIMEOUT_MS)
+  script.wait(script.machine.table.startTimeout.ms)
   script.end(1)
   expect(script.take().at(-1)).toBe('settled r the new version does not serve the shards of shop')
 })
@@ -84,6 +84,54 @@ test('shard trial - without an overlap, the restart waits for the loads', () => 
   expect(script.take()).toEqual(['drain 1', 'launch 2 at 0'])
   serve(script, 2, { assigned: 4 })
   expect(script.take()).toEqual(DONE)
+})
+
+test.each([true, false])(
+  'shard trial - a successor that serves late has its trial (overlap: %s)',
+  overlap => {
+    const script = Script.with(1, { overlap })
+    serve(script, 1, { assigned: 4 })
+    script.restart()
+    if (!overlap) script.end(1)
+    script.bringUp(2)
+    script.take()
+    script.wait(2 * CANDIDACY_TIMEOUT_MS)
+    expect(script.take()).toEqual([])
+    serve(script, 2, { failure: 'it threw' })
+    expect(script.take()).toContain(failed('in the service shop, it threw'))
+  },
+)
+
+test('shard trial - a successor fails if it calls shards, but never serve', () => {
+  const script = Script.with(1)
+  serve(script, 1, { assigned: 4 })
+  script.restart()
+  script.report(2, { type: 'shardsDeclared', path: '/s' })
+  script.bringUp(2)
+  script.wait(script.machine.table.startTimeout.ms)
+  expect(script.take()).toContain(failed('it has not called serve for the shards of shop in time'))
+  expect(script.states).toEqual(['1 ready', '2 draining'])
+})
+
+test('shard trial - without an overlap, no second replica stops before the first successor has loaded its share', () => {
+  const script = Script.with(2, { overlap: false })
+  for (const id of [1, 2]) serve(script, id, { assigned: 2 })
+  script.restart()
+  script.end(1)
+  serve(script, 3, { lacksShare: true })
+  script.bringUp(3)
+  expect(script.take()).toEqual(['drain 1', 'launch 3 at 0', 'handOver 3 of /s to m3'])
+  serve(script, 3, { assigned: 2, isLoading: true })
+  expect(script.take()).toEqual([])
+  serve(script, 3, { assigned: 2 })
+  expect(script.take()).toEqual(['drain 2'])
+})
+
+test('shard trial - a restart begins with a replica that has failed to load a shard', () => {
+  const script = Script.with(2, { overlap: false })
+  serve(script, 2, { failure: 'it threw' })
+  script.restart()
+  expect(script.take()).toEqual(['drain 2'])
 })
 
 test('shard trial - a shard that fails does not stop a rollback', () => {

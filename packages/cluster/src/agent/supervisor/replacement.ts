@@ -1,6 +1,7 @@
 // The replacement of one replica. With an overlap, the successor starts beside the old replica, and takes its place only after
 // its trial. Without an overlap, the healer stops the old replica first, and the trial follows in the same place.
 
+import type { ShardsReport } from '@conclave/core'
 import { LeaderTrial, type HandOverEffect } from './leader-trial.ts'
 import type { Release } from './release.ts'
 import { Stage } from './readiness.ts'
@@ -68,6 +69,8 @@ export class Replacement {
   #listens: boolean | undefined
   /** Without an overlap, `#needsReadiness` is decided while the old replica still runs. */
   #neededReadiness = false
+  /** Without an overlap, the shards that the old replica served before it stopped. */
+  #servedShards: readonly ShardsReport[] = []
 
   constructor(table: ReplicaTable, old: ReplicaMachine, plan: ReplacementPlan) {
     this.#table = table
@@ -145,6 +148,7 @@ export class Replacement {
       return [{ type: 'askTurn' }]
     }
     this.#neededReadiness = this.#needsReadiness()
+    this.#servedShards = present.reports.shards
     this.#phase = { name: 'launching', isBeside: false }
     return [{ type: 'relaunch', place }]
   }
@@ -219,7 +223,11 @@ export class Replacement {
   ): readonly ReplacementEffect[] | undefined {
     const { next } = trial
     const isRestart = this.#plan.cause === 'restart'
-    trial.shardTrial ??= new ShardTrial(this.#table, { old: present, next, isRestart }, nowMs)
+    trial.shardTrial ??= new ShardTrial(
+      this.#table,
+      { old: present, next, isRestart, served: this.#servedShards },
+      nowMs,
+    )
     const handOvers = trial.shardTrial.advance(nowMs)
     const { wakeAtMs, failure, warning } = trial.shardTrial
     this.wakeAtMs = wakeAtMs

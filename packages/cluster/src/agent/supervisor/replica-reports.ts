@@ -29,6 +29,8 @@ export class ReplicaReports {
   leadFailure: string | undefined
   /** Set once a shard has newly failed to load, or `serve` has rejected. */
   shardFailure: string | undefined
+  /** The paths of the shards that the program means to serve. */
+  readonly declaredShards = new Set<string>()
   /** The elections that the replica was asked to hand over, but could not. */
   readonly failedHandOvers = new Set<string>()
   /** The thread whose node speaks for the replica. */
@@ -93,12 +95,16 @@ export class ReplicaReports {
       case 'handOverFailed':
         this.failedHandOvers.add(report.election)
         return
+      case 'shardsDeclared':
+        this.declaredShards.add(report.path)
+        return
       case 'shards':
         this.#threadOf(sender).shards.set(report.path, report)
         this.shardFailure ??= report.failure && `in the service ${report.serviceName}, ${report.failure}`
         return
       case 'shardsEnded':
         this.#threadOf(sender).shards.delete(report.path)
+        this.declaredShards.delete(report.path)
         this.shardFailure ??= report.error && `its serve of ${report.path} has rejected with ${report.error}`
         return
       case 'instance':

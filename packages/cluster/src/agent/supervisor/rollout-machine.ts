@@ -231,8 +231,8 @@ function describeFailure(kind: Rollout['kind'], { place }: ReplicaMachine, failu
  * Broken replicas come first, so that a second try with a bad version costs no further replica. Leaders come last, so that they
  * hand over only once. A handover in the user's election delays requests, so it outranks the lead of the cluster.
  */
-function rankOf({ state, isUp, reports: { leads, member } }: ReplicaMachine): number {
+function rankOf({ state, isUp, reports: { leads, member, shardFailure } }: ReplicaMachine): number {
   if (!isUp) return 0
   const office = leads.length > 0 ? 2 : Number(member?.role === 'leader')
-  return (state === 'ready' ? 4 : 1) + office
+  return (state === 'ready' && shardFailure === undefined ? 4 : 1) + office
 }

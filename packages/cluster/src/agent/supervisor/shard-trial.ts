@@ -1,5 +1,6 @@
 // The last part of a successor's trial, if the program serves shards. The old replica passes its shards to the successor, and stays
-// until they have loaded. If the successor fails, the shards therefore return. Without an overlap, the trial only waits for the loads.
+// until they have loaded. If the successor fails, the shards therefore return. Without an overlap, the old replica's shards have
+// gone to the other replicas. A restart then makes the successor take its share, so that no further replica stops for an untried release.
 
 import type { ShardsReport } from '@conclave/core'
 import { CANDIDACY_TIMEOUT_MS, type HandOverEffect } from './leader-trial.ts'
@@ -10,6 +11,8 @@ export interface ShardTrialPlan {
   /** Without an overlap, this is `next`. */
   readonly old: ReplicaMachine
   readonly next: ReplicaMachine
+  /** Without an overlap, the shards that the old replica served before it stopped. */
+  readonly served: readonly ShardsReport[]
   /** Only a restart can fail this trial. */
   readonly isRestart: boolean
 }
@@ -24,26 +27,48 @@ export class ShardTrial {
   readonly #plan: ShardTrialPlan
   /** The paths of the shards that the old replica was asked to pass on. */
   #passed: readonly string[] | undefined
+  /** The paths of the shards of which the successor was asked to take its share. */
+  readonly #summoned = new Set<string>()
+  readonly #startMs: number
 
   constructor(table: ReplicaTable, plan: ShardTrialPlan, nowMs: number) {
     this.#table = table
     this.#plan = plan
-    this.wakeAtMs = nowMs + CANDIDACY_TIMEOUT_MS
+    this.#startMs = nowMs
+    this.wakeAtMs = nowMs
   }
 
   advance(nowMs: number): readonly HandOverEffect[] {
     if (this.wakeAtMs === undefined) return []
-    const effects = this.#passed === undefined ? this.#handOver(nowMs >= this.wakeAtMs, nowMs) : []
-    if (this.#passed !== undefined && effects.length === 0) this.#judge(nowMs >= this.wakeAtMs)
+    if (this.#passed === undefined && !this.#awaitServe(nowMs)) return []
+    const effects = [...(this.#passed === undefined ? this.#handOver(nowMs) : []), ...this.#summon()]
+    if (effects.length === 0) this.#judge(nowMs >= this.wakeAtMs)
     return effects
   }
 
-  #handOver(isLate: boolean, nowMs: number): readonly HandOverEffect[] {
+  /** Returns whether the trial can continue. A successor may warm up for long before it calls `serve`, or even `shards`. */
+  #awaitServe(nowMs: number): boolean {
+    const { old, next, served, isRestart } = this.#plan
+    const expected = old === next ? served : old.isUp ? old.reports.shards : []
+    const missing = expected.filter(({ path }) => reportOf(next, path) === undefined)
+    if (missing.length === 0) return true
+    const declared = missing.find(({ path }) => next.reports.declaredShards.has(path))
+    // A rollback to a version without shards must not take a start timeout for each replica.
+    const timeoutMs = isRestart || declared !== undefined ? this.#table.startTimeout.ms : CANDIDACY_TIMEOUT_MS
+    this.wakeAtMs = this.#startMs + timeoutMs
+    if (nowMs < this.wakeAtMs) return false
+    if (isRestart && declared !== undefined) {
+      this.failure = `it has not called serve for the shards of ${declared.serviceName} in time`
+      this.wakeAtMs = undefined
+      return false
+    }
+    this.warning = `the new version does not serve the shards of ${missing[0]!.serviceName}`
+    return true
+  }
+
+  #handOver(nowMs: number): readonly HandOverEffect[] {
     const { old, next } = this.#plan
     const served = old !== next && old.isUp ? old.reports.shards : []
-    const missing = served.find(({ path }) => reportOf(next, path) === undefined)
-    if (missing !== undefined && !isLate) return []
-    this.warning = missing && `the new version does not serve the shards of ${missing.serviceName}`
     const effects = served.flatMap(({ path }): HandOverEffect[] => {
       const to = reportOf(next, path)?.member
       return to === undefined ? [] : [{ type: 'handOver', replica: old, election: path, to }]
@@ -51,6 +76,19 @@ export class ShardTrial {
     this.#passed = effects.map(({ election }) => election)
     this.wakeAtMs = nowMs + this.#table.startTimeout.ms
     return effects
+  }
+
+  #summon(): readonly HandOverEffect[] {
+    const lacking = this.#lacking.filter(({ path }) => !this.#summoned.has(path))
+    for (const { path } of lacking) this.#summoned.add(path)
+    const replica = this.#plan.next
+    return lacking.map(({ path, member }) => ({ type: 'handOver', replica, election: path, to: member }))
+  }
+
+  /** With an overlap, the successor gets the shards of the old replica instead. */
+  get #lacking(): readonly ShardsReport[] {
+    const { old, next, isRestart } = this.#plan
+    return old === next && isRestart ? next.reports.shards.filter(({ lacksShare }) => lacksShare) : []
   }
 
   #judge(isLate: boolean): void {
@@ -74,6 +112,7 @@ export class ShardTrial {
       old === next ? this.#table.wanted.filter(({ release }) => release === next.release) : [next]
     return (
       old.reports.shards.find(report => old.isUp && isMoving(report)) ??
+      this.#lacking[0] ??
       loaders
         .flatMap(({ isUp, reports }) => (isUp || old !== next ? reports.shards : []))
         .find(({ isLoading }) => isLoading)
