@@ -11,6 +11,7 @@
 import { cpSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { gzipSync } from 'node:zlib'
 import { codeOf, dataFiles, manifests, tracingHints } from './assemble/code.mjs'
 import { withSharedHelpers } from './assemble/helpers.mjs'
 import { compactPrograms, withTabs } from './assemble/indentation.mjs'
@@ -40,6 +41,9 @@ export async function assemble(folder) {
   await addVendor(modules)
   await addThreadCopies(modules)
   await compactPrograms(modules)
+  const daily = 'conclave/dist/program/daily.cjs'
+  modules.set(`${daily}.gz`, gzipSync(modules.get(daily), { level: 9 }))
+  modules.delete(daily)
   const atRunTime = new Map([...modules, ...manifests()])
   const files = [
     ...atRunTime,

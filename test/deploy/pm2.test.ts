@@ -3,6 +3,7 @@
 import { readdirSync, readFileSync, rmSync } from 'node:fs'
 import { isBuiltin } from 'node:module'
 import { join } from 'node:path'
+import { gunzipSync } from 'node:zlib'
 import { eventually, freePort } from '@conclave/testing'
 import { expect, test } from 'vitest'
 import { folderOf } from '../../scripts/programs.mjs'
@@ -70,10 +71,8 @@ test("pm2 - the guide's file gives its apps the same under pm2 and under the ins
   })
   await project.install(await project.pack('--no-parts'))
 
-  const daily = readFileSync(
-    join(project.folder, 'node_modules/conclave/lib/conclave/dist/program/daily.cjs'),
-    'utf8',
-  )
+  const compressed = join(project.folder, 'node_modules/conclave/lib/conclave/dist/program/daily.cjs.gz')
+  const daily = gunzipSync(readFileSync(compressed)).toString()
   const required = daily.replaceAll('\\\n', '').match(/(?<=\brequire\(\s*")[^.][^"]*/g)!
   expect(required.filter(name => !isBuiltin(name))).toEqual([])
 

@@ -61,6 +61,10 @@ export function usesOfCommands(dataFolder: string): Readonly<Record<string, Use>
     completion: { args: ['bash'], says: /complete/ },
     help: { args: ['run'], says: /Usage: conclave run/ },
     restart: { args: ['--trial', '0s'], says: /All copies are replaced/ },
+    logs: { args: [], says: /only a program with a --name has logs/, exitCode: 1 },
+    stop: { args: ['web'], says: /no agent runs the program 'web'/, exitCode: 2 },
+    start: { args: ['web'], says: /no agent runs the program 'web'/, exitCode: 2 },
+    down: { args: ['web'], says: /Nothing to end/ },
     // The other commands have no password, so this one comes last.
     protect: { args: ['--cluster', 'restored', '--out', 'client.json'], says: /is protected/ },
   }

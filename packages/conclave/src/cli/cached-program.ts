@@ -5,6 +5,7 @@
 import { createHash } from 'node:crypto'
 import {
   closeSync,
+  existsSync,
   fstatSync,
   mkdirSync,
   openSync,
@@ -20,6 +21,7 @@ import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Script } from 'node:vm'
+import { gunzipSync } from 'node:zlib'
 import { isEcosystemFile } from './ecosystem/file-name.ts'
 
 const DAILY_COMMANDS = ['status', 'logs', 'restart', 'scale', 'stop', 'start', 'down']
@@ -36,8 +38,11 @@ export function isDailyCommand([command = '', ...args]: readonly string[]): bool
 
 export function loadCachedProgram(command: string): { readonly run: () => Promise<void> } {
   const filename = fileURLToPath(new URL('../../dist/program/daily.cjs', import.meta.url))
-  const source = readFileSync(filename)
-  const cacheFile = cacheFileOf(source, command)
+  // The installed package has the file compressed, which saves 2 MB.
+  const isCompressed = !existsSync(filename)
+  const stored = readFileSync(isCompressed ? `${filename}.gz` : filename)
+  const source = isCompressed ? gunzipSync(stored, { chunkSize: 4 * stored.length }) : stored
+  const cacheFile = cacheFileOf(stored, command)
   const cachedData = cacheFile === undefined ? undefined : readCache(cacheFile)
   const script = new Script(`(function (module, require, __filename) {${source.toString()}\n})`, {
     filename,

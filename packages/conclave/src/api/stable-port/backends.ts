@@ -1,7 +1,7 @@
-import type { StablePortEvent } from '@conclave/cluster'
 import type { Endpoint } from '@conclave/core'
 import { ConnectionPool } from './connection-pool.ts'
 import { FailurePenalty, PenaltyDuration } from './failure-penalty.ts'
+import type { BackendEvent } from './messages.ts'
 
 const REFUSAL_REPORT_INTERVAL_MS = 1_000
 /** Shares of `maxPending`. The gap keeps a replica at the threshold from causing an event for each request. */
@@ -10,7 +10,7 @@ const UNCROWDED_AT = 0.4
 
 export interface BackendSettings {
   readonly maxPending: number
-  readonly onEvent: (event: StablePortEvent) => void
+  readonly onEvent: (event: BackendEvent) => void
   /** Monotonic, in milliseconds. */
   readonly now: () => number
 }

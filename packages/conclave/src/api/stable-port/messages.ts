@@ -1,6 +1,9 @@
 import type { StablePortEvent, StablePortOptions } from '@conclave/cluster'
 import type { Endpoint } from '@conclave/core'
 
+/** What the proxy has seen of a replica. */
+export type BackendEvent = Exclude<StablePortEvent, { type: 'bound' }>
+
 /** All ports of a process share one thread, so each message names its port. */
 export interface Envelope<Message> {
   readonly portId: number
@@ -23,7 +26,7 @@ export type FromProxy =
   | { readonly type: 'bindFailed'; readonly reason: string; readonly code: string | undefined }
   /** Answers the message with this `id`. */
   | { readonly type: 'done'; readonly id: number }
-  | StablePortEvent
+  | BackendEvent
   /** How many requests got a 503 during a start that has then succeeded. Most come from clients that wait for the start. */
   | { readonly type: 'tooEarly'; readonly count: number }
   /** How many requests or connections have failed for this reason since the last report. */

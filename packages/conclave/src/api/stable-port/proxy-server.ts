@@ -4,11 +4,12 @@
 
 import { createServer, ServerResponse, type IncomingMessage, type Server } from 'node:http'
 import type { Socket } from 'node:net'
-import type { StablePortEvent, StablePortOptions } from '@conclave/cluster'
+import type { StablePortOptions } from '@conclave/cluster'
 import { acceptFirst } from './accept-first.ts'
 import { Backends } from './backends.ts'
 import { ForwardedRequest, type ProxyContext } from './forwarded-request.ts'
 import { encodeHead, hasBody, sortHeaders } from './headers.ts'
+import type { BackendEvent } from './messages.ts'
 
 const SERVER_OPTIONS = {
   // Newer versions of Node.js ask this. Older versions need `declineUpgrade`.
@@ -32,7 +33,7 @@ export interface Proxy {
 export function createProxy(
   options: Omit<StablePortOptions, 'host' | 'port'>,
   onFailure: ProxyContext['onFailure'],
-  onEvent: (event: StablePortEvent) => void,
+  onEvent: (event: BackendEvent) => void,
 ): Proxy {
   // The idle timeout exceeds the 60 s for which load balancers commonly reuse a connection.
   const { maxPendingRequests = 256, maxConnections = 10_000, idleTimeoutMs = 75_000 } = options
