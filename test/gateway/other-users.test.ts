@@ -146,9 +146,11 @@ describe('commands', () => {
     const { pid } = JSON.parse(readFileSync(join(data, 'conclave-server.json'), 'utf8')) as { pid: number }
     expect(listenersOf(pid)).toEqual([])
     const reports = listenersOf(up.pid).filter(address => address !== new URL(url).host)
-    expect(reports).toEqual([expect.stringMatching(/^127\.0\.0\.1:/)])
-    for (const text of ['{"type":"alive"}\n', 'x'.repeat(4_097)])
-      expect(await asOtherUser(tryReport, reports[0]!, text)).toBe('refused')
+    // The replica's link, and the control port.
+    expect(reports).toEqual(Array(2).fill(expect.stringMatching(/^127\.0\.0\.1:/)))
+    for (const address of reports)
+      for (const text of ['{"type":"alive"}\n', '{"type":"down"}\n', 'x'.repeat(4_097)])
+        expect(await asOtherUser(tryReport, address, text)).toBe('refused')
     const links = listenersOf(nodePid)
     expect(links).toEqual([expect.stringMatching(/^127\.0\.0\.1:/)])
     expect(await asOtherUser(tryLink, links[0]!)).toBe('refused')
