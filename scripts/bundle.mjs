@@ -46,7 +46,7 @@ const commonJs = {
 
 /** The packages that the daily commands usually load. */
 const DAILY_PACKAGES =
-  /^(@conclave\/(client|cluster|core|discovery|launcher|protocol|recipes)|commander|croner|yaml)$/
+  /^(@conclave\/(client|cluster|core|discovery|launcher|protocol|recipes)|commander|croner)$/
 
 const onlyDailyPackages = {
   name: 'only-daily-packages',

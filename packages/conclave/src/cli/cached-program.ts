@@ -1,6 +1,6 @@
 // Loading and compiling the modules takes most of a short command's time, and Node.js 20 has no compile cache. So the daily
 // commands run from `program/daily.cjs`, which has the command line in one file, with V8's code cache. That file cannot
-// import users' modules, and shares no classes with them. This module imports no package.
+// import users' modules, and shares no classes with them. This module imports nothing of ours.
 
 import { createHash } from 'node:crypto'
 import {
@@ -22,18 +22,18 @@ import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Script } from 'node:vm'
 import { gunzipSync } from 'node:zlib'
-import { isEcosystemFile } from './ecosystem/file-name.ts'
 
 const DAILY_COMMANDS = ['status', 'logs', 'restart', 'scale', 'stop', 'start', 'down']
 /** Each command has a file with its own functions. A user may also have two installations, or versions of Node.js. */
 const MAX_CACHE_FILES = 16
 const DIGEST_BYTES = 20
 
-/** `up` counts only with an ecosystem file as its first argument, because it then serves no dashboard and loads no tasks. */
+/** `up` counts only while it waits for a detached agent. That agent has an IPC channel, and would keep 13 MB of this code for ever. */
 export function isDailyCommand([command = '', ...args]: readonly string[]): boolean {
   if ('bun' in process.versions || 'deno' in process.versions) return false
   if (command !== 'up') return DAILY_COMMANDS.includes(command)
-  return isEcosystemFile(args[0] ?? '') && !args.includes('--')
+  const flags = args.includes('--') ? args.slice(0, args.indexOf('--')) : args
+  return flags.includes('--detach') && process.send === undefined
 }
 
 export function loadCachedProgram(command: string): { readonly run: () => Promise<void> } {
