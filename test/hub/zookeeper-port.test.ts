@@ -111,7 +111,7 @@ test('a session survives a new tunnel, a restart of the hub, and a restart of th
 
 test('one process serves ZooKeeper, Consul, Eureka, DNS and Prometheus from a hub', async () => {
   await using scene = await hubScene()
-  await using port = await serving(scene.url, ...argumentsIn('registry'), ...argumentsIn('consul'))
+  await using port = await serving(scene.url, ...argumentsIn('registry'))
   const consul = `http://${await port.addressOf("Consul's API")}/v1`
   const put = (path: string, body: string) => fetch(`${consul}/${path}`, { method: 'PUT', body })
   expect((await put('agent/service/register', '{"Name": "web", "ID": "web-1", "Port": 3000}')).status).toBe(
