@@ -39,6 +39,8 @@ function failuresIn(calls: readonly Call[]): string {
 }
 
 async function measureCost(site: Site): Promise<void> {
+  // Each replica updates its record once, when it has settled, and the caller then reads that record.
+  await sleep(SETTLE_MS + 5_000)
   const costs: Record<'fetch' | 'fetchOwner', Cost[]> = { fetch: [], fetchOwner: [] }
   // The first round warms up. The order alternates, so that a drift favours neither method.
   for (let round = 0; round <= COST_ROUNDS; round++)
