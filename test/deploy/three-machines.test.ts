@@ -271,9 +271,13 @@ async function loseMachine(site: Site): Promise<void> {
 }
 
 async function loseHub(site: Site): Promise<void> {
-  const [{ pid }] = JSON.parse(
-    await site.follow(1, 'conclave nodes --json --connect "$CONCLAVE_OPERATOR"'),
-  ).filter(({ host }) => host === 'host-3')
+  const pidsOn = async (name: string): Promise<number[]> =>
+    JSON.parse(await site.follow(1, 'conclave nodes --json --connect "$CONCLAVE_OPERATOR"'))
+      .filter(({ host }) => host === name)
+      .map(({ pid }) => pid)
+      .sort()
+  const [pid] = await pidsOn('host-3')
+  const bystanders = await pidsOn('host-2')
   const during = site.traffic()
   await during.next(4, SEARCH)
   await site.switchOff(0)
@@ -289,7 +293,10 @@ async function loseHub(site: Site): Promise<void> {
   await site.untilReplicas(TWO_EACH)
   await untilServing(during, [SEARCH, '/version'])
   expect(await site.follow(0, 'ls /var/lib/conclave/backups')).toContain('.backup')
-  report('while the hub was lost', await during.stop())
+  const answers = await during.stop()
+  report('while the hub was lost', answers)
+  expect(await pidsOn('host-2')).toEqual(bystanders)
+  expect(answers.filter(({ status }) => status === 503)).toEqual([])
 }
 
 function report(phase: string, answers: readonly Answer[]): void {

@@ -72,6 +72,12 @@ describe('spread', () => {
     expect(spread(12, [])).toEqual({})
   })
 
+  it.for(['a', 'b', 'c'])('the agent of host %s restarts - the other hosts keep their share', restarted => {
+    const agents = ['a', 'b', 'c'].map(agentId => agent(agentId, 4))
+    const successor = { ...agent('new', 0), host: `host-${restarted}`, since: 1n }
+    expect(spread(12, [...agents, successor])).toEqual({ a: 4, b: 4, c: 4, [restarted]: 2, new: 2 })
+  })
+
   it.for([
     [1, 1, { z: 1, a: 0, b: 0 }],
     [4, 1, { z: 1, a: 2, b: 1 }],
