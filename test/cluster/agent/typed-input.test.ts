@@ -35,7 +35,7 @@ test('scale - a sign changes the present number, or both ends of a range', async
   expect(await run(stage, 'scale --name api max')).toContain('hosts that run api, and there are none')
 })
 
-test('wording - a program has replicas, and its status lists no leader or workers until it has a queue', async () => {
+test('wording - a program has replicas, and its status keeps the lines about tasks', async () => {
   await using stage = new Stage()
   await stage.server()
   const up = stage.conclave('up -n 1 -- sleep 600')
@@ -46,9 +46,9 @@ test('wording - a program has replicas, and its status lists no leader or worker
   await printed(up, 'as a replacement')
   expect(await run(stage, 'scale 1')).toContain('keeps 1 replica alive')
   await eventually(async () => expect(await run(stage, 'status')).toMatch(/ 1 replica\ntarget +1 replica\n/))
-  expect(await run(stage, 'status')).not.toMatch(/^(leader|workers|jobs)|node/m)
-  await (await stage.connect({ lead: false })).queue('mails').add('send', 1)
-  expect(await run(stage, 'status')).toMatch(/^leader +none\nworkers +0$/m)
+  const status = await run(stage, 'status')
+  expect(status).not.toContain('node')
+  expect(status).toMatch(/^leader +none\nworkers +0$.*^jobs +0$/ms)
 })
 
 test('agent - names the option for its number of replicas', async () => {

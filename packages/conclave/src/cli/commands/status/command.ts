@@ -118,11 +118,10 @@ async function statusOf(live: LiveNodes, queues: LiveStatus['queues']): Promise<
 
 function describe(status: LiveStatus, isLeaderReached: boolean): Shown {
   const { cluster, leader, workers, agents, target, drained, partitions, jobs } = status
-  const showsTasks = !isServiceOnly(status)
   const unnamed = agents.filter(({ program }) => program === undefined)
   const lines = [
     `cluster  ${cluster}`,
-    ...(showsTasks || leader !== null ? [shown`leader   ${describeLeader(status)}`] : []),
+    shown`leader   ${describeLeader(status)}`,
     ...describeHealth(leader),
     ...(leader === null || isLeaderReached
       ? []
@@ -130,7 +129,7 @@ function describe(status: LiveStatus, isLeaderReached: boolean): Shown {
           shown`    ${paint(`this machine cannot reach it at ${formatEndpoint(leader.endpoint)}`, 'warning')}`,
         ]),
     ...describeHubs(status.hubs),
-    ...(showsTasks ? [`workers  ${workers.length}`] : []),
+    `workers  ${workers.length}`,
     ...workers.flatMap(worker => {
       const { nodeId, address, port, slots, pid, tasks, unreachable, priority } = worker
       const place = port === 0 ? 'no port' : formatEndpoint({ host: address, port })
@@ -157,7 +156,7 @@ function describe(status: LiveStatus, isLeaderReached: boolean): Shown {
     ...describeElections(status),
     ...describeShards(status.shards),
     ...describeServiceProblems(status.serviceProblems),
-    ...(showsTasks ? [`jobs     ${jobs.length}`] : []),
+    `jobs     ${jobs.length}`,
     ...jobs.flatMap(job => [
       shown`  ${job.id}  ${job.task}  ${describeJob(job)}`,
       ...waitsOf(job).map(wait => shown`    ${paint(`it waits: ${wait}`, 'warning')}`),
@@ -245,9 +244,10 @@ function describeJob(job: LiveJob): Shown {
   return shown`${state}  ${done === undefined ? tasks : `${done.toLocaleString('en')} of ${tasks} done`}${failures}`
 }
 
-function describeLeader({ leader, standIn }: LiveStatus): Shown | string {
+function describeLeader(status: LiveStatus): Shown | string {
+  const { leader, standIn } = status
   if (standIn !== undefined)
     return shown`${standIn}  ${paint(`stands in for ${leader?.nodeId ?? 'the leader'}, which does not answer`, 'warning')}`
-  if (leader === null) return paint('none', 'bad')
+  if (leader === null) return isServiceOnly(status) ? 'none' : paint('none', 'bad')
   return `${leader.nodeId} (fencing token ${hex(leader.fencingToken)})${describeVersion(leader)}`
 }
