@@ -2,7 +2,7 @@
 
 /** A task starts this long before its deadline, because timers fire late in a busy process. */
 const START_MARGIN_MS = 1_000
-/** Stands in for the timeout of a durable call, or of a caller before 0.8.0. Neither reaches the worker. */
+/** The timeout to assume when the worker receives none: for durable calls, and for callers before 0.8.0. */
 const ASSUMED_CALL_TIMEOUT_MS = 3_000
 
 /** Returns how long a task can wait for a turn. It must only start before its deadline. */
