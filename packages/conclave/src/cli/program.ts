@@ -115,7 +115,9 @@ const NEEDS_AGENT: Readonly<Record<string, boolean>> = {
 /** The whole command line. */
 export function makeProgram(): Command {
   const program = new Command('conclave')
-    .description('Fault-tolerant task queues, durable workflows and cluster coordination.')
+    .description(
+      'Leader election, service discovery and auto-healing, with durable task queues and workflows.',
+    )
     .version((createRequire(import.meta.url)('../../package.json') as { version: string }).version)
     .option('--verbose', 'show detailed logs and stack traces')
     .addOption(

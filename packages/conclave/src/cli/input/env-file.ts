@@ -25,7 +25,7 @@ export function envFileOption(): Option {
   }
   return new Option(
     '--env-file <file>',
-    'a file of NAME=value environment variables for tasks; may be repeated',
+    'a file of NAME=value environment variables; may be repeated',
   ).argParser(load)
 }
 
