@@ -117,10 +117,29 @@ test('systemd - --systemd installs programs and a hub, and explains what it cann
     '20000ms',
   ])
 
-  expect(await machine.try(`${up} -- node missing.js`)).toMatchObject({
+  for (const command of ['status', 'logs echo', 'down echo'])
+    expect((await machine.try(`conclave ${command}`)).stderr).toMatch(
+      /conclave-program@echo.* as the user app/,
+    )
+
+  // A failed change leaves both the command and the variables as they were.
+  const before = await echo()
+  expect(await machine.try(`${up.replace('20s', '30s')} -- node missing.js`)).toMatchObject({
     code: 1,
-    stderr: expect.stringMatching(/MODULE_NOT_FOUND[^]*systemctl disable --now conclave-program@echo/),
+    stderr: expect.stringMatching(/MODULE_NOT_FOUND[^]*with its previous settings/),
   })
+  await eventually(async () => expect(await echo()).toEqual(before), { everyMs: 1_000 })
+  expect(await machine.try('conclave up --systemd --name typo -n 1 -- node missing.js')).toMatchObject({
+    code: 1,
+    stderr: expect.stringMatching(/MODULE_NOT_FOUND[^]*systemctl disable --now conclave-program@typo/),
+  })
+  await machine.run('systemctl disable --now conclave-program@typo; rm /etc/conclave-typo.env')
+
+  const stopTimeout = 'systemctl show --value --property TimeoutStopUSec conclave-program@echo'
+  expect(await machine.run(stopTimeout)).toBe('2min 30s\n')
+  await machine.run('conclave stop echo', 'app')
+  expect(await machine.run(`${up} --drain-timeout 36s -- node echo.js 2>&1`)).toContain('echo is stopped')
+  expect(await machine.run(stopTimeout)).toBe('2min 34s\n')
 
   const init = 'conclave hub init --address 127.0.0.1:7100 --systemd'
   const refusals: readonly (readonly [script: string, reason: string, user?: string])[] = [
@@ -148,4 +167,15 @@ test('systemd - --systemd installs programs and a hub, and explains what it cann
   expect((await echo())[1]).toMatch(/^conclave:\/\/app:.*@127\.0\.0\.1:7100/)
   expect(await machine.run('systemctl cat conclave-program@echo')).not.toContain('conclave://')
   expect(await machine.run('stat -c %a /etc/conclave-*.env')).toBe('600\n600\n600\n')
+
+  // An --env-file replaces the stored servers.
+  machine.write({ '/srv/50% off/.env': 'CONCLAVE_CONNECT=embedded:/var/lib/conclave-echo/other' })
+  await machine.run(`${up} --env-file .env -- node echo.js`)
+  expect((await echo())[1]).toBe('embedded:/var/lib/conclave-echo/other')
+
+  await machine.run('systemctl stop conclave-hub; rm -r /var/lib/conclave')
+  machine.write({ '/etc/conclave-hub.env': 'CONCLAVE_HUB_PORT=7200' })
+  expect((await machine.try(init)).stderr).toMatch(
+    /port 7100, but .* sets CONCLAVE_HUB_PORT=7200[^]*is ready/,
+  )
 })

@@ -3,6 +3,7 @@ import { ConclaveError, forShell, UsageError } from '@conclave/core'
 import { defaultDataFolder, EmbeddedEngine } from '@conclave/launcher'
 import type { Command } from 'commander'
 import { connectionOf, type ConnectionValues } from '../input/connection-options.ts'
+import { describeProgramUnits } from '../systemd/program-units.ts'
 import { say } from '../terminal/output.ts'
 import { describeEntry, readEntries, type AgentEntry } from './agent-entries.ts'
 import { ask, verified } from './control-client.ts'
@@ -83,7 +84,7 @@ export async function describeNoMatch(name: string | undefined): Promise<string>
   const fact =
     name === undefined ? 'no agent of yours runs for this folder' : `no agent of yours runs ${name} here`
   return others.length === 0
-    ? fact
+    ? fact + describeProgramUnits()
     : `${fact}; this host has the agents of ${others.map(describeEntry).join('; ')}`
 }
 

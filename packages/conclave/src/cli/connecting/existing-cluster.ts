@@ -4,13 +4,14 @@ import type { ConnectTarget, ZooKeeper } from '@conclave/client'
 import { clusterNames, type ClusterStatus } from '@conclave/cluster'
 import { ConclaveError } from '@conclave/core'
 import { EmbeddedEngine } from '@conclave/launcher'
+import { describeProgramUnits } from '../systemd/program-units.ts'
 
 /**
  * Throws a `NO_SERVER` error for an embedded server that does not run. Read-only commands must not start the server.
  */
 export async function checkServerRuns(connect: ConnectTarget): Promise<void> {
   if (!(connect instanceof EmbeddedEngine) || (await connect.find()) !== undefined) return
-  const message = `no embedded server runs on ${connect.folder}: start a cluster with 'conclave up', or name the servers with --connect`
+  const message = `no embedded server runs on ${connect.folder}: start a cluster with 'conclave up', or name the servers with --connect${describeProgramUnits()}`
   throw new ConclaveError(message, { code: 'NO_SERVER' })
 }
 

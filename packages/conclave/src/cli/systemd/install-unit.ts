@@ -1,15 +1,15 @@
 // `--systemd` installs one of the units in `deploy` unchanged, and puts what is special to this machine into a drop-in.
 
 import { spawnSync } from 'node:child_process'
-import { copyFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { basename, join } from 'node:path'
+import { copyFileSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { basename, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { messageOf, nodeClock, sleep, UsageError } from '@conclave/core'
+import { messageOf, nodeClock, parseJson, sleep, UsageError } from '@conclave/core'
 import { FAILURE_LINES } from '../agents/local-presence.ts'
 import { Exit, ExitCode } from '../exit.ts'
 import { interruptSignal } from '../interrupt.ts'
 import { say, sayAt } from '../terminal/output.ts'
-import { START_FILE_VARIABLE, type StartOutcome } from './start-report.ts'
+import { START_FILE_VARIABLE, type StartReport } from './start-report.ts'
 
 const UNIT_FOLDER = '/etc/systemd/system'
 /** The `PATH` of a unit. */
@@ -27,6 +27,13 @@ export interface Unit {
   readonly settings?: readonly string[]
 }
 
+/** A file that configures a unit. Without a `text`, it does not exist. */
+export interface UnitFile {
+  readonly path: string
+  readonly text: string | undefined
+  readonly mode: number
+}
+
 /** Throws `UsageError` if this machine cannot run the unit. It changes nothing. */
 export function checkSystemd({ file }: Unit): void {
   if (!existsSync('/run/systemd/system')) throw new UsageError('--systemd needs a machine that runs systemd')
@@ -40,62 +47,94 @@ export function checkSystemd({ file }: Unit): void {
     throw new UsageError('--systemd needs the standard tarball of Conclave, which contains the units')
 }
 
-/** Enables and restarts the unit, and resolves when it is ready. Otherwise it shows the unit's last lines, and throws `Exit`. */
-export async function installUnit({ name, file, user, settings = [] }: Unit): Promise<void> {
+/**
+ * Writes the files, enables and restarts the unit, and resolves when it is ready. Otherwise it shows the unit's last lines, and
+ * throws `Exit`. A unit that was running then returns to its previous files.
+ */
+export async function installUnit(unit: Unit, ownFiles: readonly UnitFile[] = []): Promise<void> {
+  const { name, file, user } = unit
   const signal = interruptSignal()
-  const startFile = `/run/${name}/start`
   if (spawnSync('id', [user]).status !== 0) run('useradd', '--system', '--create-home', user)
   const installed = join(UNIT_FOLDER, basename(file))
   // An operator may have edited an installed unit.
   if (!existsSync(installed)) copyFileSync(shippedUnit(file), installed)
-  const dropIns = join(UNIT_FOLDER, `${name}.service.d`)
-  const lines = [
-    "# Written by Conclave's flag --systemd. Put your own settings into another file, with 'systemctl edit'.",
-    '[Service]',
-    `RuntimeDirectory=${name}`,
-    `Environment=${START_FILE_VARIABLE}=${startFile}`,
-    ...settings,
-  ]
-  mkdirSync(dropIns, { recursive: true })
-  writeFileSync(join(dropIns, 'conclave.conf'), `${lines.join('\n')}\n`)
-  say(`Starting ${name}. Its log is in 'journalctl -u ${name}'.`)
-  run('systemctl', 'daemon-reload')
-  run('systemctl', 'enable', name)
-  run('systemctl', 'restart', name)
-
   const property = (key: string): string => run('systemctl', 'show', '--value', '--property', key, name)
+  const wasRunning = property('SubState') === 'running'
+  const files = [...ownFiles, dropInOf(unit)]
+  const previous = files.map(each => ({ ...each, text: readIfPresent(each.path) }))
+  say(`Starting ${name}. Its log is in 'journalctl -u ${name}'.`)
+  restartWith(name, files)
+
   const invocation = property('InvocationID')
   const isSameRun = (): boolean =>
     property('SubState') === 'running' && property('InvocationID') === invocation
-  let outcome: StartOutcome | undefined
-  while ((outcome = readOutcome(startFile)) === undefined && isSameRun())
-    await sleep(nodeClock, POLL_MS, signal)
-  if (outcome === 'ready') return say(`${name} is ready, and starts at every boot.`)
+  let report: StartReport | undefined
+  while ((report = readReport(name)) === undefined && isSameRun()) await sleep(nodeClock, POLL_MS, signal)
+  if (report?.isReady) {
+    for (const [level, line] of report.said) sayAt(level, line)
+    return say(`${name} is ready, and starts at every boot.`)
+  }
 
   run('journalctl', '--sync')
   const filter = `_SYSTEMD_INVOCATION_ID=${invocation}`
   for (const line of run('journalctl', '--output=cat', `--lines=${FAILURE_LINES}`, filter).split('\n'))
     say(line)
-  sayAt(
-    'error',
-    `conclave: ${name} has not started as the user ${user}; systemd keeps trying until you run 'systemctl disable --now ${name}'`,
-  )
+  const goesBack = wasRunning && previous.some(({ text }, index) => text !== files[index]!.text)
+  if (goesBack) restartWith(name, previous)
+  const consequence = goesBack
+    ? 'systemd starts it again with its previous settings'
+    : `systemd keeps trying until you run 'systemctl disable --now ${name}'`
+  sayAt('error', `conclave: ${name} has not started as the user ${user}; ${consequence}`)
   throw new Exit(ExitCode.failure)
 }
 
-/** Returns the text of a file, or an empty text if it does not exist. */
-export function readIfPresent(path: string): string {
+function dropInOf({ name, settings = [] }: Unit): UnitFile {
+  const lines = [
+    "# Written by Conclave's flag --systemd. Put your own settings into another file, with 'systemctl edit'.",
+    '[Service]',
+    `RuntimeDirectory=${name}`,
+    `Environment=${START_FILE_VARIABLE}=${startFileOf(name)}`,
+    ...settings,
+  ]
+  return {
+    path: join(UNIT_FOLDER, `${name}.service.d/conclave.conf`),
+    text: `${lines.join('\n')}\n`,
+    mode: 0o644,
+  }
+}
+
+function restartWith(name: string, files: readonly UnitFile[]): void {
+  for (const { path, text, mode } of files) {
+    if (text === undefined) {
+      rmSync(path, { force: true })
+      continue
+    }
+    mkdirSync(dirname(path), { recursive: true })
+    writeFileSync(`${path}.draft`, text, { mode, flush: true })
+    renameSync(`${path}.draft`, path)
+  }
+  run('systemctl', 'daemon-reload')
+  run('systemctl', 'enable', name)
+  run('systemctl', 'restart', name)
+}
+
+/** Returns the text of a file, or `undefined` if it does not exist. */
+export function readIfPresent(path: string): string | undefined {
   try {
     return readFileSync(path, 'utf8')
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return ''
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
     throw error
   }
 }
 
-function readOutcome(path: string): StartOutcome | undefined {
-  const text = readIfPresent(path)
-  return text === 'ready' || text === 'failed' ? text : undefined
+function startFileOf(name: string): string {
+  return `/run/${name}/start`
+}
+
+/** Returns `undefined` until the unit has written its whole report. */
+function readReport(name: string): StartReport | undefined {
+  return parseJson(Buffer.from(readIfPresent(startFileOf(name)) ?? '')) as StartReport | undefined
 }
 
 /** `deploy` lies beside `packages` in a clone, and beside `lib` in the tarball. */

@@ -1,9 +1,16 @@
 import { writeFileSync } from 'node:fs'
+import type { LogLevel } from '@conclave/core'
+import { onSay } from '../terminal/output.ts'
 
 /** Names a file in the unit's runtime folder, which systemd empties at each start. */
 export const START_FILE_VARIABLE = 'CONCLAVE_START_FILE'
 
-export type StartOutcome = 'ready' | 'failed'
+/** The content of that file, as JSON. */
+export interface StartReport {
+  readonly isReady: boolean
+  /** The messages of the start. They say, for example, that the program is stopped. */
+  readonly said: readonly (readonly [level: LogLevel, line: string])[]
+}
 
 /**
  * Returns a function that tells `installUnit` how this start has ended, or `undefined` outside such a unit. `Type=notify` does not
@@ -13,9 +20,12 @@ export function takeStartReport(): ((isReady: boolean) => void) | undefined {
   const path = process.env[START_FILE_VARIABLE]
   delete process.env[START_FILE_VARIABLE]
   if (!path) return undefined
+  const said: StartReport['said'][number][] = []
+  onSay((level, line) => said.push([level, line]))
   return isReady => {
+    onSay(undefined)
     try {
-      writeFileSync(path, (isReady ? 'ready' : 'failed') satisfies StartOutcome)
+      writeFileSync(path, JSON.stringify({ isReady, said } satisfies StartReport), { mode: 0o600 })
     } catch {
       // A full /run must not stop a service that works.
     }

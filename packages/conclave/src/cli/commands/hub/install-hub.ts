@@ -3,6 +3,7 @@ import type { Command } from 'commander'
 import { addVariables } from '../../input/add-variables.ts'
 import { parseVariables } from '../../input/env-syntax.ts'
 import { checkSystemd, installUnit, readIfPresent, type Unit } from '../../systemd/install-unit.ts'
+import { warn } from '../../terminal/output.ts'
 import { ACCESS_VARIABLE, KEY_VARIABLE, type HubValues } from './options.ts'
 
 const UNIT: Unit = { name: 'conclave-hub', file: 'hub/conclave-hub.service', user: 'conclave' }
@@ -24,12 +25,17 @@ export function prepareHubUnit(init: Command): (credentials: readonly string[]) 
   if (setting !== undefined)
     throw new UsageError(`--systemd does not take ${setting.long}: set ${setting.envVar} in ${ENV_FILE}`)
   checkSystemd(UNIT)
-  const present = parseVariables(readIfPresent(ENV_FILE))
+  const present = parseVariables(readIfPresent(ENV_FILE) ?? '')
   if (present.has(KEY_VARIABLE) || present.has(ACCESS_VARIABLE))
     throw new UsageError(
       `this machine has a hub already, whose credentials are in ${ENV_FILE}; 'systemctl restart ${UNIT.name}' starts it`,
     )
-  const port = present.has(PORT_VARIABLE) ? [] : [`${PORT_VARIABLE}=${address.port}`]
+  const ownPort = present.get(PORT_VARIABLE)
+  if (ownPort !== undefined && Number(ownPort) !== address.port)
+    warn(
+      `the URLs have port ${address.port}, but ${ENV_FILE} sets ${PORT_VARIABLE}=${ownPort}; forward the first port to the second, or change that file`,
+    )
+  const port = ownPort === undefined ? [`${PORT_VARIABLE}=${address.port}`] : []
   return credentials => {
     addVariables(ENV_FILE, [...credentials, ...port])
     return installUnit(UNIT)

@@ -1,13 +1,15 @@
-import { renameSync, writeFileSync } from 'node:fs'
 import { checkProgramName } from '@conclave/cluster'
 import { UsageError } from '@conclave/core'
 import type { Command } from 'commander'
 import { CONNECT_VARIABLE } from '../../../api/settings.ts'
 import { environmentWithoutFiles } from '../../input/env-file.ts'
-import { parseVariables } from '../../input/env-syntax.ts'
 import { checkSystemd, installUnit, readIfPresent, type Unit } from '../../systemd/install-unit.ts'
+import { PROGRAM_UNIT_PREFIX, PROGRAM_USER } from '../../systemd/program-units.ts'
 import { say } from '../../terminal/output.ts'
 import type { UpOptions } from './up-options.ts'
+
+/** The unit's own `TimeoutStopSec`, which suits the default drain timeout. */
+const STOP_TIMEOUT_MS = 150_000
 
 /** Runs this `up` as a systemd unit. A second call replaces the arguments, and restarts the unit. Throws `UsageError` and `Exit`. */
 export async function installProgram(
@@ -16,37 +18,38 @@ export async function installProgram(
   folder: string,
   hasEcosystemFile: boolean,
 ): Promise<void> {
-  const { name, connect, dataDir, clientConfig } = options
+  const { name, connect, dataDir, clientConfig, drainTimeout = 0 } = options
   if (name === undefined) throw new UsageError('--systemd needs --name, which names the unit')
   checkProgramName(name)
   if (name === 'hub')
     throw new UsageError("--systemd needs another --name, because /etc/conclave-hub.env is the hub's file")
   const words = ['conclave', ...argumentsOfUnit(process.argv.slice(2))]
+  const settings = [
+    `WorkingDirectory=${folder.replaceAll('%', '%%')}`,
+    `Environment=${quoteForUnit(`PWD=${folder}`)}`,
+    'ExecStart=',
+    `ExecStart=/usr/bin/env ${words.map(word => quoteForUnit(word.split('$').join('$$'))).join(' ')}`,
+  ]
+  // The default data folder depends on the real path, so each release would start empty. An ecosystem file handles that itself.
+  if ((connect ?? dataDir ?? clientConfig) === undefined && !hasEcosystemFile)
+    settings.push(`Environment=${CONNECT_VARIABLE}=embedded:/var/lib/conclave-${name}`)
+  // A drain and a stop may each take the drain timeout, and a leading node stops after the others.
+  const stopTimeoutMs = 4 * drainTimeout + 10_000
+  if (stopTimeoutMs > STOP_TIMEOUT_MS) settings.push(`TimeoutStopSec=${Math.ceil(stopTimeoutMs / 1_000)}`)
   const unit: Unit = {
-    name: `conclave-program@${name}`,
+    name: PROGRAM_UNIT_PREFIX + name,
     file: 'programs/conclave-program@.service',
-    user: 'app',
-    settings: [
-      `WorkingDirectory=${folder.replaceAll('%', '%%')}`,
-      `Environment=${quoteForUnit(`PWD=${folder}`)}`,
-      'ExecStart=',
-      `ExecStart=/usr/bin/env ${words.map(word => quoteForUnit(word.split('$').join('$$'))).join(' ')}`,
-    ],
+    user: PROGRAM_USER,
+    settings,
   }
   checkSystemd(unit)
 
   const envFile = `/etc/conclave-${name}.env`
-  const present = readIfPresent(envFile)
   const variables = variablesOfFlags(command)
   if (command.getOptionValueSource('connect') === 'cli') variables.set(CONNECT_VARIABLE, connect!)
-  const hasServers =
-    (connect ?? dataDir ?? clientConfig ?? parseVariables(present).get(CONNECT_VARIABLE)) !== undefined
-  // The default data folder depends on the real path, so each release would start empty. An ecosystem file handles that itself.
-  if (!hasServers && !hasEcosystemFile) variables.set(CONNECT_VARIABLE, `embedded:/var/lib/conclave-${name}`)
-  writeFileSync(`${envFile}.draft`, withVariables(present, variables), { mode: 0o600, flush: true })
-  renameSync(`${envFile}.draft`, envFile)
-  say(`The unit runs in ${folder}, with the variables of ${envFile}.`)
-  await installUnit(unit)
+  const text = withVariables(readIfPresent(envFile) ?? '', variables)
+  say(`The unit runs in ${folder} as the user ${PROGRAM_USER}, with the variables of ${envFile}.`)
+  await installUnit(unit, [{ path: envFile, text, mode: 0o600 }])
 }
 
 /** Removes `--systemd`, and `--connect` with its value, because every user can read a unit and a process's arguments. */
@@ -57,22 +60,24 @@ export function argumentsOfUnit(args: readonly string[]): readonly string[] {
   return args.filter((word, index) => index >= end || !isRemoved(word, index))
 }
 
-/** The flags that the shell's variables have set. The unit reads each `--env-file` itself. */
-function variablesOfFlags(command: Command): Map<string, string> {
+/** The variables that have set flags. Those from an `--env-file` are `undefined`, because a stored value would override that file. */
+function variablesOfFlags(command: Command): Map<string, string | undefined> {
   const shell = environmentWithoutFiles(process.env)
   const names = [command.parent!, command].flatMap(each =>
     each.options.flatMap(option =>
       each.getOptionValueSource(option.attributeName()) === 'env' ? option.envVar! : [],
     ),
   )
-  return new Map(names.flatMap(name => (shell[name] === undefined ? [] : [[name, shell[name]]])))
+  return new Map(names.map(name => [name, shell[name]]))
 }
 
-/** Replaces these variables in the text of an `EnvironmentFile`, and keeps all other lines. */
-function withVariables(text: string, variables: ReadonlyMap<string, string>): string {
+/** Replaces or removes these variables in the text of an `EnvironmentFile`, and keeps all other lines. */
+function withVariables(text: string, variables: ReadonlyMap<string, string | undefined>): string {
   const lines = text === '' ? [] : text.replace(/\n$/, '').split('\n')
   const kept = lines.filter(line => !variables.has(line.split('=')[0]!.trim()))
-  const added = [...variables].map(([name, value]) => `${name}="${value.replaceAll(/["\\`$]/g, '\\$&')}"`)
+  const added = [...variables].flatMap(([name, value]) =>
+    value === undefined ? [] : `${name}="${value.replaceAll(/["\\`$]/g, '\\$&')}"`,
+  )
   return [...kept, ...added].map(line => `${line}\n`).join('')
 }
 
