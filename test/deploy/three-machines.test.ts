@@ -273,7 +273,7 @@ async function loseMachine(site: Site): Promise<void> {
 async function loseHub(site: Site): Promise<void> {
   const pidsOn = async (name: string): Promise<number[]> =>
     JSON.parse(await site.follow(1, 'conclave nodes --json --connect "$CONCLAVE_OPERATOR"'))
-      .filter(({ host }) => host === name)
+      .filter(({ host, role, state }) => host === name && role === 'worker' && state === 'up')
       .map(({ pid }) => pid)
       .sort()
   const [pid] = await pidsOn('host-3')
