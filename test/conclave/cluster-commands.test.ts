@@ -114,9 +114,12 @@ test('schedules - one adds to a queue, which the list shows', async () => {
 })
 
 test('top - without a terminal, it prints the figures of all nodes once', async () => {
-  const { lines } = await conclave('top')
-  expect(lines).toHaveLength(2)
-  expect(lines[1]!.split(/\s+/)).toEqual(expect.arrayContaining([node.id, 'leader', '0/1']))
+  // The task of the cancelled job ignores its signal, so it keeps the slot until its grace period ends.
+  await eventually(async () => {
+    const { lines } = await conclave('top')
+    expect(lines).toHaveLength(2)
+    return expect(lines[1]!.split(/\s+/)).toEqual(expect.arrayContaining([node.id, 'leader', '0/1']))
+  })
 })
 
 test('nodes - shows the labels, and a node that fails every task as sick', async () => {

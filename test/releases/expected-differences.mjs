@@ -29,6 +29,13 @@ export const EXPECTED_DIFFERENCES = [
     mayPass: true,
   },
   {
+    file: 'test/conclave/cluster-commands.test.ts',
+    test: 'top - without a terminal, it prints the figures of all nodes once',
+    reason:
+      'The test races the grace period of a task that an earlier test has cancelled. That period is unchanged.',
+    mayPass: true,
+  },
+  {
     file: 'test/gateway/browser.test.ts',
     test: 'overview - a node can be drained, and the cluster scaled',
     reason: 'The dashboard asks for a confirmation before it removes a target.',
