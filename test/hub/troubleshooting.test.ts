@@ -2,6 +2,7 @@
 
 import { execFile } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
 import { join } from 'node:path'
 import { eventually, freePort, temporaryFolder } from '@conclave/testing'
 import { Lock, ZooKeeper } from 'conclave'
@@ -120,6 +121,18 @@ const SCENARIOS: Record<string, (run: Run) => Promise<void>> = {
     await eventually(async () => (await cluster.status()).programs?.[0]?.problem, { timeoutMs: 60_000 })
     expect(await run('status', env)).toMatch(/crash loop: .*exit code 0/)
     expect(await run('top programs', env, 0)).toMatch(/restarts[^]*web/i)
+  },
+
+  async 'Calls to a service time out'(run) {
+    await using scene = await hubScene()
+    const env = await operatorOf(scene)
+    const shop = (await scene.connect()).service('shop')
+    await using server = createServer().listen(0, '127.0.0.1')
+    await shop.register(server)
+    await expect(shop.lead(() => Promise.reject(new RangeError()))).rejects.toThrow(RangeError)
+    await eventually(async () =>
+      expect(await run('status', env, 0)).toMatch(/^service {2}shop .*lead\(\) has rejected/m),
+    )
   },
 
   async 'The hub is unreachable'(run) {
