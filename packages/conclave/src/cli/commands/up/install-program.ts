@@ -2,6 +2,7 @@ import { checkProgramName } from '@conclave/cluster'
 import { UsageError } from '@conclave/core'
 import type { Command } from 'commander'
 import { CONNECT_VARIABLE } from '../../../api/settings.ts'
+import { parseS3Location } from '../../../s3/s3-location.ts'
 import { environmentWithoutFiles } from '../../input/env-file.ts'
 import { checkSystemd, installUnit, readIfPresent, type Unit } from '../../systemd/install-unit.ts'
 import { PROGRAM_UNIT_PREFIX, PROGRAM_USER } from '../../systemd/program-units.ts'
@@ -23,6 +24,8 @@ export async function installProgram(
   checkProgramName(name)
   if (name === 'hub')
     throw new UsageError("--systemd needs another --name, because /etc/conclave-hub.env is the hub's file")
+  // Every user can read the unit, so a URL with credentials must be refused before it is written.
+  if (options.store?.startsWith('s3://')) parseS3Location(options.store)
   const words = ['conclave', ...argumentsOfUnit(process.argv.slice(2))]
   const settings = [
     `WorkingDirectory=${folder.replaceAll('%', '%%')}`,
