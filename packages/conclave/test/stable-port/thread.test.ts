@@ -1,7 +1,9 @@
 // @module-tag ci
+import { execFile } from 'node:child_process'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { connect, type AddressInfo } from 'node:net'
+import { promisify } from 'node:util'
 import type { Worker } from 'node:worker_threads'
 import { eventually, freePort } from '@conclave/testing'
 import { expect, onTestFinished, test } from 'vitest'
@@ -68,6 +70,41 @@ test('stable port - a new thread reopens all ports of a dead thread', async () =
   await Promise.all(apps.map(app => app.serves()))
   expect(threads).toHaveLength(2)
 })
+
+const BUILT = new URL('../../dist/api/stable-port/open-stable-port.js', import.meta.url)
+
+/** Prints whether WebAssembly works, and the answer that the port forwards. `fetch` itself needs WebAssembly. */
+const FORWARD_ONCE = `
+  const [built, port, replicaPort] = process.argv.slice(1)
+  try { new WebAssembly.Memory({ initial: 1 }) } catch { console.log('no WebAssembly') }
+  import(built).then(async ({ openStablePort }) => {
+    const stablePort = await openStablePort({ port: Number(port) }, console, () => {})
+    stablePort.route([{ host: '${host}', port: Number(replicaPort) }])
+    await stablePort.drain(1)
+    require('node:http').get({ host: '${host}', port }, response =>
+      response.on('end', () => stablePort.close()).pipe(process.stdout))
+  })`
+
+const RESTRICTIONS = [
+  // With this flag, no ES module of Node.js 22 can import `node:http`.
+  { name: '--jitless', words: [process.execPath, '--jitless'], works: !process.version.startsWith('v22.') },
+  {
+    name: 'ulimit -v',
+    words: ['sh', '-c', 'ulimit -v 6000000 && exec "$@"', 'sh', process.execPath],
+    // Recent versions of Node.js can run WebAssembly within this limit.
+    works: process.platform === 'linux' && Number.parseInt(process.versions.node) <= 22,
+  },
+]
+
+test.each(RESTRICTIONS.filter(({ works }) => works))(
+  'stable port - forwards requests under $name',
+  async ({ words }) => {
+    const [command = '', ...flags] = words
+    const { replicaPort } = await openApp('answer')
+    const args = [...flags, '-e', FORWARD_ONCE, BUILT.href, `${await freePort()}`, `${replicaPort}`]
+    expect((await promisify(execFile)(command, args)).stdout).toBe('no WebAssembly\nanswer')
+  },
+)
 
 test('stable port - warns of a 503 only if it is not part of a successful start', async () => {
   const { replicaPort } = await openApp('a')

@@ -2,24 +2,12 @@
 
 // @ts-expect-error The file has no declaration.
 import { default as llhttpCode } from 'undici/lib/llhttp/llhttp-wasm.js'
-
-export const MAX_INPUT_BYTES = 64 * 1024
+import { MAX_INPUT_BYTES, type Scanner, type ScannerCallbacks } from './scanner.ts'
 
 const TYPE_RESPONSE = 2
 const OK = 0
 const SKIP_BODY = 1
 const PAUSED = 21
-
-/** A callback must not call the parser. Text is Latin-1, with one character for each byte, and may come in pieces. */
-export interface LlhttpCallbacks {
-  onReason(text: string): void
-  onHeaderName(text: string): void
-  onHeaderValue(text: string): void
-  /** Returns whether the response can have a body. */
-  onHeadersComplete(status: number, isKeepAlive: boolean): boolean
-  onBody(text: string): void
-  onMessageComplete(): void
-}
 
 interface Exports {
   readonly memory: { readonly buffer: ArrayBuffer }
@@ -45,11 +33,11 @@ export class Llhttp {
   readonly #inputAt: number
   #view: Buffer = Buffer.alloc(0)
   #input = ''
-  #callbacks: LlhttpCallbacks | undefined
+  #callbacks: ScannerCallbacks | undefined
 
   constructor() {
     const span =
-      (deliver: (callbacks: LlhttpCallbacks, text: string) => void) =>
+      (deliver: (callbacks: ScannerCallbacks, text: string) => void) =>
       (_parser: number, at: number, length: number): number => {
         const start = at - this.#inputAt
         deliver(this.#callbacks!, this.#input.slice(start, start + length))
@@ -73,19 +61,16 @@ export class Llhttp {
     this.#inputAt = this.#exports.malloc(MAX_INPUT_BYTES)
   }
 
-  allocate(): number {
-    return this.#exports.llhttp_alloc(TYPE_RESPONSE)
+  createScanner(): Scanner {
+    const parser = this.#exports.llhttp_alloc(TYPE_RESPONSE)
+    return {
+      execute: (bytes, callbacks) => this.#execute(parser, bytes, callbacks),
+      needsEof: () => this.#exports.llhttp_message_needs_eof(parser) !== 0,
+      free: () => this.#exports.llhttp_free(parser),
+    }
   }
 
-  free(parser: number): void {
-    this.#exports.llhttp_free(parser)
-  }
-
-  /**
-   * Parses at most `MAX_INPUT_BYTES`, and stops at the end of a response. Returns the number of bytes that it has used, or
-   * the description of a syntax error.
-   */
-  execute(parser: number, bytes: Buffer, callbacks: LlhttpCallbacks): number | string {
+  #execute(parser: number, bytes: Buffer, callbacks: ScannerCallbacks): number | string {
     const exports = this.#exports
     this.#memory().set(bytes, this.#inputAt)
     this.#input = bytes.toString('latin1')
@@ -97,11 +82,6 @@ export class Llhttp {
     const used = exports.llhttp_get_error_pos(parser) - this.#inputAt
     exports.llhttp_reset(parser)
     return used
-  }
-
-  /** Whether only the end of the connection can end the current body. */
-  needsEof(parser: number): boolean {
-    return this.#exports.llhttp_message_needs_eof(parser) !== 0
   }
 
   #memory(): Buffer {

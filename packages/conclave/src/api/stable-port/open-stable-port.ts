@@ -17,8 +17,6 @@ async function open(
 ): Promise<StablePort> {
   const proxy = new PortHandle({ ...options, host: options.host ?? '127.0.0.1' }, logger, onEvent)
   try {
-    if (!('WebAssembly' in globalThis))
-      throw new Error('the port needs WebAssembly, which --jitless turns off')
     await proxy.open(onBlocked)
   } catch (error) {
     await proxy.close()

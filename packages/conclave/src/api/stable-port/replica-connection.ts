@@ -1,7 +1,7 @@
 import { Socket, type SocketConstructorOpts } from 'node:net'
 import type { Endpoint } from '@conclave/core'
-import { MAX_INPUT_BYTES } from './llhttp.ts'
 import { ResponseParser } from './response-parser.ts'
+import { MAX_INPUT_BYTES } from './scanner.ts'
 
 /** All connections of the thread read into this buffer, so a read allocates nothing. */
 const readBuffer = Buffer.allocUnsafeSlow(MAX_INPUT_BYTES)

@@ -1,4 +1,6 @@
-import { Llhttp, type LlhttpCallbacks } from './llhttp.ts'
+import { Llhttp } from './llhttp.ts'
+import { PlainScanner } from './plain-scanner.ts'
+import type { Scanner, ScannerCallbacks } from './scanner.ts'
 
 /** Counts the status line, the headers and the empty line. */
 export const MAX_HEAD_BYTES = 64 * 1024
@@ -23,13 +25,21 @@ export interface ResponsePart {
   failure: string | undefined
 }
 
-/** Compiled at the first connection, so that an idle port does not pay for it. */
-let llhttp: Llhttp | undefined
+/** Compiled at the first connection, so that an idle port does not pay for it. It is `null` without WebAssembly. */
+let llhttp: Llhttp | null | undefined
+
+function createScanner(): Scanner {
+  try {
+    if (llhttp === undefined) llhttp = new Llhttp()
+  } catch {
+    llhttp = null
+  }
+  return llhttp?.createScanner() ?? new PlainScanner()
+}
 
 /** Parses the responses of one connection. It skips interim responses and trailers. */
-export class ResponseParser implements LlhttpCallbacks {
-  readonly #llhttp = (llhttp ??= new Llhttp())
-  readonly #pointer = this.#llhttp.allocate()
+export class ResponseParser implements ScannerCallbacks {
+  readonly #scanner: Scanner
   #part = emptyPart()
   #isHeadRequest = false
   #state: 'head' | 'interim' | 'body' = 'head'
@@ -37,9 +47,13 @@ export class ResponseParser implements LlhttpCallbacks {
   #reason = ''
   #headers: string[] = []
 
+  constructor(scanner: Scanner = createScanner()) {
+    this.#scanner = scanner
+  }
+
   /** Whether the end of the connection would complete the response. */
   get endsAtClose(): boolean {
-    return this.#state === 'body' && this.#llhttp.needsEof(this.#pointer)
+    return this.#state === 'body' && this.#scanner.needsEof()
   }
 
   /** Call it before each response. */
@@ -67,7 +81,7 @@ export class ResponseParser implements LlhttpCallbacks {
       }
       if (isInHead) this.#headBytes += end - offset
       const input = end - offset === bytes.length ? bytes : bytes.subarray(offset, end)
-      const used = this.#llhttp.execute(this.#pointer, input, this)
+      const used = this.#scanner.execute(input, this)
       if (typeof used === 'string') {
         part.failure = `the replica's response is malformed: ${used}`
         return
@@ -79,7 +93,7 @@ export class ResponseParser implements LlhttpCallbacks {
 
   /** Call it exactly once. */
   free(): void {
-    this.#llhttp.free(this.#pointer)
+    this.#scanner.free()
   }
 
   onReason(text: string): void {
