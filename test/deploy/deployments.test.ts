@@ -131,7 +131,7 @@ async function failAsLeader(fault: 'lead' | 'lateLead'): Promise<void> {
   const rollbackAtMs = startsOf(old, failedAtMs)[0]!.atMs
   const wasInside = ({ path, body, sentAtMs, answeredAtMs }: Answer): boolean =>
     path === '/leader' &&
-    /ECONNRESET|EPIPE|socket hang up/.test(body) &&
+    /ECONNRESET|EPIPE|other side closed/.test(body) &&
     answeredAtMs >= failedAtMs &&
     sentAtMs <= rollbackAtMs
   process.stdout.write(`Failed inside the new leader: ${JSON.stringify(await failures(wasInside))}\n`)
