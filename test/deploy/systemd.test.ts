@@ -145,7 +145,7 @@ test('systemd - --systemd installs programs and a hub, and explains what it cann
   const refusals: readonly (readonly [script: string, reason: string, user?: string])[] = [
     ['conclave up --systemd -- node echo.js', 'needs --name'],
     ['conclave up --systemd --name hub -- node echo.js', 'another --name'],
-    [`${up} --store s3://key:secret@bucket/prefix -- node echo.js`, 'must not contain credentials'],
+    ['conclave up --systemd --name tasks --store s3://key:secret@bucket', 'must not contain credentials'],
     [`${up} --detach -- node echo.js`, 'cannot be used with'],
     [`${up} -- node echo.js`, 'needs root', 'app'],
     [`${init} --backups /mnt`, 'set CONCLAVE_HUB_BACKUPS in /etc/conclave-hub.env'],
