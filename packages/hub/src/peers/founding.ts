@@ -8,6 +8,8 @@ export interface PeerState {
   readonly isSeed: boolean
   /** It was started with `--restore`. */
   readonly hasBackup: boolean
+  /** It can tell a first start from three lost disks: by its store, or by the permission of `hub init`. */
+  readonly mayFound: boolean
 }
 
 /** A hub as this hub sees it. */
@@ -21,7 +23,12 @@ type Known = Seen & PeerState
 export type Step =
   /** `found` and `adopt` make this hub the seed. `join` starts an empty server without a vote. */
   | { readonly type: 'start' | 'found' | 'adopt' | 'vote' | 'join' }
-  | { readonly type: 'wait' | 'refuse'; readonly reason: string }
+  /** `isBrief`: the wait ends without an operator. */
+  | { readonly type: 'wait' | 'refuse'; readonly reason: string; readonly isBrief?: true }
+
+const NO_FOUNDER =
+  "no hub has data; to restore a backup, pass --restore FILE to one hub or to its 'conclave hub join --systemd'; " +
+  "to create an empty cluster, run 'conclave hub init' with one hub's --peers and --data"
 
 export function nextStep(self: Known, others: readonly Seen[]): Step {
   const problems = others
@@ -44,7 +51,11 @@ export function nextStep(self: Known, others: readonly Seen[]): Step {
 function stepOfEmptyHub(self: Known, others: readonly Known[], filled: readonly Known[]): Step {
   if (others.every(({ data }) => data === 'shared')) return { type: 'join' }
   if (self.isSeed) return { type: 'vote' }
-  const waitFor = ({ name }: Known): Step => ({ type: 'wait', reason: `${name} begins the cluster` })
+  const waitFor = ({ name }: Known): Step => ({
+    type: 'wait',
+    reason: `${name} begins the cluster`,
+    isBrief: true,
+  })
   const seed = others.find(({ isSeed, data }) => isSeed || data === 'single')
   if (seed !== undefined) {
     const third = others.find(other => other !== seed)!
@@ -60,6 +71,9 @@ function stepOfEmptyHub(self: Known, others: readonly Known[], filled: readonly 
       reason: `only ${filled[0]!.name} has data, which may lack the last writes; ${advice}`,
     }
   }
-  const [founder] = [self, ...others].sort((a, b) => Number(b.hasBackup) - Number(a.hasBackup) || a.id - b.id)
-  return founder === self ? { type: 'found' } : waitFor(founder!)
+  const [founder] = [self, ...others]
+    .filter(({ hasBackup, mayFound }) => hasBackup || mayFound)
+    .sort((a, b) => Number(b.hasBackup) - Number(a.hasBackup) || a.id - b.id)
+  if (founder === undefined) return { type: 'wait', reason: NO_FOUNDER }
+  return founder === self ? { type: 'found' } : waitFor(founder)
 }

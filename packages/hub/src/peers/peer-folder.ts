@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { rm, writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { acceptFormat, codeOf, messageOf, nodeDisk, parseJson, UsageError } from '@conclave/core'
 import { dataFilesIn, hasWrites, PEER_FOLDER, removeEmptyFiles } from '@conclave/launcher'
 import type { PeerState } from './founding.ts'
@@ -20,6 +20,7 @@ export class PeerFolder {
   readonly #dataDir: string
   readonly #data: string
   readonly #seed: string
+  readonly #permission: string
 
   /** Throws `NewerFormatError`, so that nothing reads or changes a newer folder. */
   constructor(dataDir: string) {
@@ -27,6 +28,8 @@ export class PeerFolder {
     this.path = join(dataDir, PEER_FOLDER)
     this.#data = join(this.path, 'data')
     this.#seed = join(this.path, 'seed')
+    // It lies outside `path`, because that folder keeps a single hub from starting.
+    this.#permission = join(dataDir, 'conclave-server.found')
     const file = join(this.path, FORMAT_FILE)
     if (existsSync(file))
       acceptFormat(parseJson(readFileSync(file)), FOLDER_FORMAT, `the hub's folder ${this.path}`)
@@ -41,10 +44,18 @@ export class PeerFolder {
     return existsSync(this.#seed)
   }
 
-  async setSeed(isSeed: boolean): Promise<void> {
-    if (isSeed) writeFileSync(this.#seed, '')
-    else rmSync(this.#seed, { force: true })
-    await nodeDisk.syncFolder(this.path)
+  setSeed(isSeed: boolean): Promise<void> {
+    return setMarker(this.#seed, isSeed)
+  }
+
+  /** Whether `hub init` has allowed this hub to found a cluster without a store. */
+  get hasPermission(): boolean {
+    return existsSync(this.#permission)
+  }
+
+  async setPermission(isGiven: boolean): Promise<void> {
+    await nodeDisk.makeFolder(this.#dataDir)
+    await setMarker(this.#permission, isGiven)
   }
 
   /** Throws `UsageError` if the data belong to another hub, or to other peers. */
@@ -106,4 +117,10 @@ export class PeerFolder {
   removeEmptyFiles(): void {
     removeEmptyFiles(this.#data)
   }
+}
+
+async function setMarker(file: string, isSet: boolean): Promise<void> {
+  if (isSet) writeFileSync(file, '', { mode: 0o600 })
+  else rmSync(file, { force: true })
+  await nodeDisk.syncFolder(dirname(file))
 }

@@ -125,7 +125,8 @@ export class PeerTalk {
     if (answer['self'] !== name) return mismatch(`takes itself for ${String(answer['self'])}`)
     const { data, isSeed, hasBackup, memoryBytes } = answer as unknown as PeerReport
     this.memoryBytes.set(id, memoryBytes)
-    return { id, name, data, isSeed, hasBackup }
+    // Hubs up to 0.8.0 omit `mayFound`, and always have a store.
+    return { id, name, data, isSeed, hasBackup, mayFound: answer['mayFound'] !== false }
   }
 
   #read(peer: Peer): Promise<{ readonly answer: unknown; readonly error: Error | undefined }> {

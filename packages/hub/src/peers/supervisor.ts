@@ -38,7 +38,7 @@ const WRONG_CLOCK =
 export interface SupervisorOptions extends PeerServerOptions {
   /** The caller has the lock of this folder. */
   readonly dataDir: string
-  readonly store: string
+  readonly store: string | undefined
   readonly cluster: string
   readonly openS3: OpenS3
   readonly memoryBytes: number
@@ -75,7 +75,7 @@ class Supervisor implements ServerSupervisor {
   readonly #member: string
   readonly #folder: PeerFolder
   readonly #talk: PeerTalk
-  readonly #mark: StoreMark
+  readonly #mark: StoreMark | undefined
   readonly #clockVote = new ClockVoteMachine()
   readonly #closing = new AbortController()
   #listener: Listener | undefined
@@ -91,7 +91,7 @@ class Supervisor implements ServerSupervisor {
     this.#folder = new PeerFolder(dataDir)
     this.#talk = new PeerTalk(peers, self, secrets)
     this.peers = new PeerWatch(this.#talk, () => !this.isDown)
-    this.#mark = new StoreMark(store, cluster, openS3)
+    this.#mark = store ? new StoreMark(store, cluster, openS3) : undefined
     this.server = new PeerServer(this.#folder, options)
     this.limits = planMemory(memoryBytes)
   }
@@ -107,10 +107,10 @@ class Supervisor implements ServerSupervisor {
   async start(): Promise<void> {
     try {
       this.#folder.checkMember(this.#member)
-      await this.#mark.check(this.#closing.signal)
+      await this.#mark?.check(this.#closing.signal)
       this.#listener = await this.#talk.listen(() => this.#report())
     } catch (error) {
-      this.#mark.close()
+      this.#mark?.close()
       throw error
     }
     this.peers.start(this.#closing.signal)
@@ -123,21 +123,23 @@ class Supervisor implements ServerSupervisor {
     this.#failedStarts = 0
     // The next quorum tries again.
     if (this.isSeed) this.#folder.setSeed(false).catch(() => {})
+    if (this.#folder.hasPermission) this.#folder.setPermission(false).catch(() => {})
     this.#mark
-      .write(namesOf(this.#options.peers), this.#closing.signal)
+      ?.write(namesOf(this.#options.peers), this.#closing.signal)
       .catch((error: Error) => (this.#refusal = error))
   }
 
   async close(): Promise<void> {
     this.#closing.abort()
-    this.#mark.close()
+    this.#mark?.close()
     await this.closed.catch(() => {})
     await Promise.all([this.server.kill(), this.#listener?.close()])
   }
 
   #report(): PeerReport {
     const { hasBackup, memoryBytes } = this.#options
-    return { data: this.#folder.data, isSeed: this.isSeed, hasBackup, memoryBytes }
+    const mayFound = this.#mark !== undefined || this.#folder.hasPermission
+    return { data: this.#folder.data, isSeed: this.isSeed, hasBackup, mayFound, memoryBytes }
   }
 
   async #run(): Promise<never> {
@@ -203,7 +205,7 @@ class Supervisor implements ServerSupervisor {
       if (this.#mustStayOut()) continue
       const isNew = step.type === 'adopt' || (step.type === 'found' && !this.#options.hasBackup)
       const reason =
-        step.type === 'wait' ? step.reason : isNew ? await this.#mark.obstacle(signal) : undefined
+        step.type === 'wait' ? step.reason : isNew ? await this.#mark?.obstacle(signal) : undefined
       signal.throwIfAborted()
       this.#say(reason && `this hub waits, because ${reason}`)
       if (reason === undefined) return step.type

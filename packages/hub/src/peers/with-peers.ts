@@ -32,8 +32,6 @@ export async function withPeers(options: Placed, given: PeerOptions): Promise<Pl
   const { dataDir, store, cluster = 'default', restore, sasl } = options
   const peers = parsePeers(given.peers, options.port)
   const secrets = parseSecrets(given.secret)
-  if (!store)
-    throw new UsageError('--peers needs --store: s3://bucket/prefix, or a folder that all three hubs share')
   if (sasl !== undefined)
     throw new UsageError('hubs with --peers have no SASL: move this cluster with a backup and --restore')
   const folder = new PeerFolder(dataDir)
@@ -47,7 +45,7 @@ export async function withPeers(options: Placed, given: PeerOptions): Promise<Pl
     logger.log('warn', warning, { remedy: 'give the hub more memory, or lower --memory' })
   const { installedZooKeeper } = await import('@conclave/launcher/apache')
   const installation = installedZooKeeper()
-  if (!store.includes('://')) await nodeDisk.makeFolder(store)
+  if (store && !store.includes('://')) await nodeDisk.makeFolder(store)
   if (folder.data === 'single') await settleSingleData(dataDir, znodeBytes)
   const [first, ...others] = peers.map(({ host, port }) => ({ host, port }))
   return {

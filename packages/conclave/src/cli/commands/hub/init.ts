@@ -26,8 +26,8 @@ export function hubInitCommand(): Command {
 }
 
 async function init({ addTo, systemd }: InitValues, command: Command): Promise<void> {
-  const { address, peers, port = DEFAULT_HUB_PORT } = command.optsWithGlobals<HubValues>()
-  const { parsePeers } = await import('@conclave/hub/peers')
+  const { address, peers, data, store, port = DEFAULT_HUB_PORT } = command.optsWithGlobals<HubValues>()
+  const { parsePeers, PeerFolder } = await import('@conclave/hub/peers')
   const hubs = peers ? parsePeers(peers, port) : []
   const endpoints = address === undefined ? hubs : [address]
   if (endpoints.length === 0)
@@ -56,6 +56,8 @@ async function init({ addTo, systemd }: InitValues, command: Command): Promise<v
   ]
   if (addTo !== undefined) addVariables(addTo, lines)
   else for (const line of lines) await print(line)
+  const folder = peers && data && !store ? new PeerFolder(data) : undefined
+  if (folder?.data === 'none') await folder.setPermission(true)
   await install?.(ofHub)
 }
 
