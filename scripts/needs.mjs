@@ -13,12 +13,16 @@ import {
   currentZooKeeper,
   debianZooKeeper,
   fetchCurrentZooKeeper,
+  fillMavenRepository,
+  mavenRepository,
   unpackDebianZooKeeper,
 } from './zookeeper.mjs'
 
 const script = fileURLToPath(import.meta.url)
 const cache = join(root, '.cache')
 const isLinux = process.platform === 'linux'
+const SERVER_PACKAGES =
+  'haproxy nftables default-jre-headless maven curl procps sed openssh-server rsync'.split(' ')
 
 /** `requires` names what a machine must have, so that `canProvide` is true. */
 export const NEEDS = {
@@ -45,9 +49,15 @@ export const NEEDS = {
   shells: unpacked('shells', 'unpack-shells.sh'),
   systemd: { ...unpacked('systemd', 'unpack-systemd.sh'), requires: 'Debian', canProvide: isDebian },
   'debian-server': {
-    ...unpacked('debian-server', 'unpack-systemd.sh', 'haproxy', 'procps', 'nftables', 'curl'),
+    ...unpacked('debian-server', 'unpack-systemd.sh', ...SERVER_PACKAGES),
     requires: 'Debian',
     canProvide: isDebian,
+    isThere: () => existsSync(join(cache, 'debian-server/usr/share/maven')),
+  },
+  'maven-repository': {
+    ...fetchedWith('mvn'),
+    isThere: () => existsSync(mavenRepository),
+    provide: fillMavenRepository,
   },
   // Ubuntu has apt-get, but ships Chromium only as a snap.
   browser: { ...unpacked('chromium', 'unpack-browser.sh'), requires: 'Debian', canProvide: isDebian },

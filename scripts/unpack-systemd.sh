@@ -20,4 +20,5 @@ done
 echo 'root:x:0:0:root:/root:/bin/sh' >"$folder/etc/passwd"
 echo 'root:x:0:' >"$folder/etc/group"
 
+rm -rf "$target"
 mv -T "$folder" "$target"

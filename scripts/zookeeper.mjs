@@ -1,7 +1,7 @@
 // Installs the two releases of Apache ZooKeeper that tests and benchmarks run. `needs.mjs` decides when.
 
 import { execFileSync, spawnSync } from 'node:child_process'
-import { existsSync, mkdirSync, realpathSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, realpathSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { root } from './workspaces.mjs'
 
@@ -10,6 +10,28 @@ export const debianZooKeeper = join(root, '.cache', 'zookeeper')
 
 /** The pinned release. The tests prefer it. */
 export const currentZooKeeper = join(root, '.cache', 'programs', 'zookeeper-3.9.6')
+
+/** A local Maven repository from which a machine without internet can install the pinned release. */
+export const mavenRepository = `${currentZooKeeper}-maven`
+
+export async function fillMavenRepository() {
+  const { MAVEN_ARGUMENTS, mavenProject } =
+    await import('../packages/launcher/dist/ensemble/apache/pinned.js')
+  const draft = `${mavenRepository}.draft`
+  const repository = join(draft, 'repository')
+  rmSync(draft, { recursive: true, force: true })
+  mkdirSync(draft, { recursive: true })
+  writeFileSync(join(draft, 'pom.xml'), mavenProject())
+  execFileSync('mvn', [`-Dmaven.repo.local=${repository}`, ...MAVEN_ARGUMENTS], {
+    cwd: draft,
+    stdio: 'inherit',
+  })
+  // These files tie each artifact to this machine's mirror.
+  for (const file of readdirSync(repository, { recursive: true }))
+    if (file.endsWith('_remote.repositories')) rmSync(join(repository, file))
+  renameSync(repository, mavenRepository)
+  rmSync(draft, { recursive: true })
+}
 
 export async function unpackDebianZooKeeper() {
   execFileSync(join(root, 'packages/launcher/scripts/unpack-zookeeper.sh'), [debianZooKeeper], {

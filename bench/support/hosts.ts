@@ -39,17 +39,28 @@ export class Hosts implements Disposable {
     ip('netns', 'add', this.#switch)
     ip('-n', this.#switch, 'link', 'add', 'switch', 'type', 'bridge')
     ip('-n', this.#switch, 'link', 'set', 'switch', 'up')
-    for (let host = 0; host < count; host++) {
-      const name = this.#namespaceOf(host)
-      const port = `port${host}`
-      ip('netns', 'add', name)
-      const cable = ['link', 'add', 'cable', 'type', 'veth', 'peer', 'name', port, 'netns', this.#switch]
-      ip('-n', name, ...cable)
-      ip('-n', this.#switch, 'link', 'set', port, 'master', 'switch', 'up')
-      ip('-n', name, 'address', 'add', `${addressOf(host)}/24`, 'dev', 'cable')
-      ip('-n', name, 'link', 'set', 'cable', 'up')
-      ip('-n', name, 'link', 'set', 'lo', 'up')
-    }
+    for (let host = 0; host < count; host++) this.#add(host, addressOf(host))
+  }
+
+  #add(host: number, address: string): void {
+    const name = this.#namespaceOf(host)
+    const port = `port${host}`
+    // The MAC address follows from the IP address, so the other hosts' ARP caches stay valid after a reset.
+    const mac = [2, 0, ...address.split('.').map(Number)].map(byte => byte.toString(16)).join(':')
+    ip('netns', 'add', name)
+    const peer = ['peer', 'name', port, 'netns', this.#switch]
+    ip('-n', name, 'link', 'add', 'cable', 'address', mac, 'type', 'veth', ...peer)
+    ip('-n', this.#switch, 'link', 'set', port, 'master', 'switch', 'up')
+    ip('-n', name, 'address', 'add', `${address}/24`, 'dev', 'cable')
+    ip('-n', name, 'link', 'set', 'cable', 'up')
+    ip('-n', name, 'link', 'set', 'lo', 'up')
+  }
+
+  /** Gives a host a new network stack, as a boot does: it has no sockets and no firewall rules. End its processes first. */
+  reset(host: number, address: string = addressOf(host)): void {
+    ip('-n', this.#switch, 'link', 'delete', `port${host}`)
+    ip('netns', 'delete', this.#namespaceOf(host))
+    this.#add(host, address)
   }
 
   #namespaceOf(host: number): string {

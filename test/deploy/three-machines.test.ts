@@ -1,78 +1,31 @@
 // Follows docs/guides/three-machines.md word for word. Each machine is a container with Debian's systemd, nftables and HAProxy.
 // @module-tag root
 // @module-tag debian-server
+// @module-tag maven-repository
 
-import { appendFileSync, cpSync, readFileSync, realpathSync } from 'node:fs'
-import { basename, dirname, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { appendFileSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { eventually } from '@conclave/testing'
 import { expect, test } from 'vitest'
 import { readText } from '../architecture/repository.ts'
-import { addressOf, Hosts } from '../cluster/support/hosts.ts'
-import { Project } from '../install/project.ts'
-import { failuresIn, Traffic, type Answer } from './support/fleet.ts'
-import { blockOf, shell } from './support/guides.ts'
-import { SystemdMachine } from './support/systemd-machine.ts'
+import { addressOf } from '../cluster/support/hosts.ts'
+import { failuresIn, type Traffic, type Answer } from './support/fleet.ts'
+import { blockOf } from './support/guides.ts'
+import { MANIFEST, Site as Machines } from './support/site.ts'
 
 const GUIDE = readText('docs/guides/three-machines.md')
 const COMMANDS = [...GUIDE.matchAll(/^```sh\n(.*?)\n```$/gms)].flatMap(([, block]) => block!.split('\n'))
 const APP = blockOf('own-service', '// app.ts')
-const EXAMPLE = JSON.parse(readText('examples/shop/package.json'))
-/** The quick start has installed Conclave from a clone, which the machines lack. */
-const MANIFEST = JSON.stringify({
-  name: 'shop',
-  type: 'module',
-  dependencies: { ...EXAMPLE.dependencies, conclave: 'git+file:///home/ada/conclave' },
-})
-const TRAFFIC = fileURLToPath(new URL('support/fleet-traffic.js', import.meta.url))
 const SLOWLY = { everyMs: 2_000, timeoutMs: 240_000 }
-/** The host of the users, which the firewall does not trust. */
-const OUTSIDE = 3
 const SEARCH = '/search/tea'
 
 const guide = (text: string): string => blockOf('three-machines', text)
 const bodiesOf = (answers: readonly Answer[]) => [...new Set(answers.map(({ body }) => body))]
 
-/** The three machines as the guide finds them, and their users. */
-class Site implements AsyncDisposable {
-  readonly hosts = new Hosts(OUTSIDE + 1)
-  readonly project = new Project()
-  readonly machines = [0, 1, 2].map(
-    host =>
-      new SystemdMachine(this.project.beside(`host-${host + 1}`), {
-        image: 'debian-server',
-        hostName: `host-${host + 1}`,
-        network: this.hosts.namespaceFileOf(host),
-      }),
-  )
+class Site extends Machines implements AsyncDisposable {
   /** The lines that the reader has pasted into each machine's shell. */
   readonly pasted = ['', '', '']
   readonly followed = new Set<string>()
-
-  async boot(): Promise<void> {
-    const { project } = this
-    const tarball = await project.pack('--no-parts')
-    // The machines have no internet, so their npm gets a warm cache.
-    const cache = project.beside('npm-cache')
-    project.write({ 'package.json': MANIFEST })
-    await project.install('--cache', cache, tarball)
-    await project.install('--cache', cache, '--global', '--prefix', project.beside('global'), tarball)
-    const registry = await shell('npm config get registry')
-    const npm = dirname(dirname(realpathSync((await shell('command -v npm')).trim())))
-    const prepare = async (machine: SystemdMachine): Promise<void> => {
-      cpSync(tarball, machine.pathOf(`/root/${basename(tarball)}`))
-      cpSync(cache, machine.pathOf('/root/.npm'), { recursive: true })
-      cpSync(npm, machine.pathOf('/usr/local/lib/node_modules/npm'), { recursive: true })
-      machine.write({ '/root/.npmrc': `offline=true\naudit=false\nregistry=${registry}` })
-      await machine.boot()
-      // The install scripts of the packages would do this.
-      await machine.run(`ln -s ../lib/node_modules/npm/bin/npm-cli.js /usr/local/bin/npm
-        useradd --system --user-group haproxy
-        systemd-tmpfiles --create haproxy.conf
-        systemctl enable --now haproxy`)
-    }
-    await Promise.all(this.machines.map(prepare))
-  }
 
   /** Runs a block of the guide in a root shell. */
   follow(host: number, block: string): Promise<string> {
@@ -112,43 +65,6 @@ class Site implements AsyncDisposable {
       ])
     }, SLOWLY)
   }
-
-  /** Steady requests from outside, through the balancer of host-2. */
-  traffic(): Traffic {
-    const rates = JSON.stringify({ [SEARCH]: 4, '/version': 6 })
-    return new Traffic(
-      this.hosts.start(OUTSIDE, [process.execPath, TRAFFIC, `http://${addressOf(1)}`, rates]),
-    )
-  }
-
-  /** Resolves with the status of a request from outside, or `TimeoutError` if the firewall drops it. */
-  async askFromOutside(url: string, method = 'GET'): Promise<string> {
-    const script = `fetch('${url}', { method: '${method}', signal: AbortSignal.timeout(5000) }).then(({ status }) => status, ({ name }) => name).then(console.log)`
-    return this.hosts.start(OUTSIDE, [process.execPath, '-e', script]).line(line => line)
-  }
-
-  /** The cable goes first, so that no peer sees a connection close. */
-  async switchOff(host: number): Promise<void> {
-    this.hosts.disconnect(host)
-    await this.machines[host]!.switchOff()
-  }
-
-  async switchOn(host: number): Promise<void> {
-    this.hosts.connect(host)
-    await this.machines[host]!.boot()
-  }
-
-  async logs(): Promise<string> {
-    const journals = this.machines.map(machine => machine.try('journalctl -n 60 -u "conclave*" --no-pager'))
-    return (await Promise.all(journals)).map(({ stdout }) => stdout).join('\n')
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    for (const pid of this.hosts.processesOn(OUTSIDE)) process.kill(pid, 'SIGKILL')
-    await Promise.all(this.machines.map(machine => machine.switchOff()))
-    this.hosts[Symbol.dispose]()
-    await this.project[Symbol.asyncDispose]()
-  }
 }
 
 test('three machines - the guide has at most twelve commands, and chains none', () => {
@@ -160,6 +76,7 @@ test(
   "three machines - the quick start's service serves, deploys and loses machines as the guide says",
   { timeout: 1_500_000 },
   async () => {
+    // oxlint-disable-next-line typescript/await-thenable
     await using site = new Site()
     await site.boot()
     try {
@@ -228,13 +145,13 @@ async function checkExposure(site: Site): Promise<void> {
 }
 
 async function deploy(site: Site): Promise<void> {
-  const traffic = site.traffic()
+  const traffic = site.traffic(1, { [SEARCH]: 4, '/version': 6 })
   expect(bodiesOf(await traffic.next(12, '/version'))).toEqual(['version 1'])
   await site.installRelease('v2', APP.replace('version 1', 'version 2'))
   await site.follow(1, guide('conclave restart'))
   expect(failuresIn(await traffic.stop())).toEqual({})
 
-  const later = site.traffic()
+  const later = site.traffic(1, { [SEARCH]: 4, '/version': 6 })
   await site.installRelease('v3', APP.replace('connectCluster({', 'conectCluster({'))
   const broken = await site.machines[1]!.try(site.pasted[1] + guide('conclave restart'))
   expect(broken).toMatchObject({ code: 1, stderr: expect.stringContaining('6 replicas run v2') })
@@ -252,14 +169,14 @@ async function untilServing(traffic: Traffic, paths: readonly string[]): Promise
 
 /** The link still names the broken release, so the new replicas also prove the pin. */
 async function loseMachine(site: Site): Promise<void> {
-  const during = site.traffic()
+  const during = site.traffic(1, { [SEARCH]: 4, '/version': 6 })
   await during.next(4, SEARCH)
   await site.switchOff(2)
   await site.untilReplicas({ 'host-1': 3, 'host-2': 3 })
   expect(await site.follow(1, guide('conclave status'))).toMatch(/shop {2}6 of 6 ready/)
   await untilServing(during, [SEARCH, '/version'])
 
-  const after = site.traffic()
+  const after = site.traffic(1, { [SEARCH]: 4, '/version': 6 })
   await site.switchOn(2)
   await site.untilReplicas(TWO_EACH)
   await after.next(12, SEARCH)
@@ -278,7 +195,7 @@ async function loseHub(site: Site): Promise<void> {
       .sort()
   const [pid] = await pidsOn('host-3')
   const bystanders = await pidsOn('host-2')
-  const during = site.traffic()
+  const during = site.traffic(1, { [SEARCH]: 4, '/version': 6 })
   await during.next(4, SEARCH)
   await site.switchOff(0)
   await eventually(async () => {

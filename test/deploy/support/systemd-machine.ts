@@ -23,6 +23,8 @@ export interface MachineOptions {
   readonly hostName?: string
   /** The file of a network namespace. Default: no network but the loopback. */
   readonly network?: string
+  /** Caps the memory of all its processes, if this system delegates the memory controller. */
+  readonly memoryBytes?: number
 }
 
 /** A container with real systemd and Node.js. It needs the tag `root`, and that of its image. */
@@ -68,8 +70,10 @@ export class SystemdMachine implements AsyncDisposable {
       network === undefined ? '--private-network' : '--capability=CAP_NET_ADMIN',
       '--console=pipe --resolv-conf=off --timezone=off --link-journal=no -- systemd.mask=console-getty.service',
     ].join(' ')
+    for (const group of this.#groups) mkdirSync(group)
+    this.#capMemory()
+    const joinGroups = this.#groups.map(group => `echo $$ >${group}/cgroup.procs; `).join('')
     // nspawn keeps files below /run, which must not stay on this machine.
-    const joinGroups = this.#groups.map(group => `mkdir ${group}; echo $$ >${group}/cgroup.procs; `).join('')
     const container = new TestProcess('nsenter', [
       ...(network === undefined ? [] : [`--net=${network}`]),
       'unshare',
@@ -96,6 +100,25 @@ export class SystemdMachine implements AsyncDisposable {
     )
   }
 
+  #capMemory(): void {
+    const { hostName, memoryBytes } = this.#options
+    if (memoryBytes === undefined) return
+    const file = this.#groupFile('memory.max', 'memory.limit_in_bytes')
+    if (file === undefined) process.stderr.write(`${hostName} runs without a cap on its memory\n`)
+    else writeFileSync(file, `${memoryBytes}`)
+  }
+
+  /** How many processes the kernel has killed for lack of memory since the boot. */
+  get oomKills(): number {
+    const file = this.#groupFile('memory.events', 'memory.oom_control')
+    return file === undefined ? 0 : Number(/^oom_kill (\d+)/m.exec(readFileSync(file, 'utf8'))![1])
+  }
+
+  /** Finds a control file by its names in both versions of cgroups. */
+  #groupFile(...names: string[]): string | undefined {
+    return this.#groups.flatMap(group => names.map(name => join(group, name))).find(existsSync)
+  }
+
   /** Shuts down as at a reboot. */
   async halt(): Promise<void> {
     await this.#container?.terminate(200_000)
@@ -119,6 +142,7 @@ export class SystemdMachine implements AsyncDisposable {
       : ([
           ['unified', /^0::(.*)/m],
           ['systemd', /:name=systemd:(.*)/],
+          ['memory', /:memory:(.*)/],
         ] as const)
     return hierarchies
       .filter(([name]) => existsSync(join('/sys/fs/cgroup', name)))
@@ -128,7 +152,11 @@ export class SystemdMachine implements AsyncDisposable {
   try(script: string, user: string = 'root'): Promise<Ended> {
     const asUser = user === 'root' ? [] : ['setpriv', '--reuid', user, '--regid', 'users', '--clear-groups']
     const home = user === 'root' ? '/root' : `/home/${user}`
+    // The command counts towards the machine's memory. In cgroup v2, only a leaf group can have processes.
+    const leaf =
+      this.#groupFile('memory.limit_in_bytes') ?? this.#groupFile('payload/init.scope/cgroup.procs')
     return runProcess([
+      ...(leaf === undefined ? [] : ['sh', '-ec', 'echo $$ >"$0"/cgroup.procs; exec "$@"', dirname(leaf)]),
       'nsenter',
       '--all',
       '--target',

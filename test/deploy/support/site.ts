@@ -1,0 +1,142 @@
+import { cpSync, realpathSync, rmSync } from 'node:fs'
+import { basename, dirname, join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { ZOOKEEPER_VERSION } from '@conclave/launcher'
+import { expect } from 'vitest'
+import { readText, root } from '../../architecture/repository.ts'
+import { addressOf, Hosts } from '../../cluster/support/hosts.ts'
+import { Project } from '../../install/project.ts'
+import { Traffic } from './fleet.ts'
+import { shell } from './guides.ts'
+import { SystemdMachine } from './systemd-machine.ts'
+
+/** The indexes of host-1, host-2 and host-3. */
+export const MACHINES: readonly number[] = [0, 1, 2]
+/** The host of the users, which is none of the machines. */
+export const OUTSIDE = 3
+/** A machine that is sold with 2 GiB leaves about this much to its programs. */
+export const MEMORY_BYTES = 2e9
+/** The quick start's `package.json`. It has installed Conclave from a clone, which the machines lack. */
+export const MANIFEST: string = JSON.stringify({
+  name: 'shop',
+  type: 'module',
+  dependencies: {
+    ...JSON.parse(readText('examples/shop/package.json')).dependencies,
+    conclave: 'git+file:///home/ada/conclave',
+  },
+})
+
+const TRAFFIC = fileURLToPath(new URL('fleet-traffic.js', import.meta.url))
+const MAVEN_REPOSITORY = join(root, `.cache/programs/zookeeper-${ZOOKEEPER_VERSION}-maven`)
+/** The image has run none of its packages' install scripts, which would do this. */
+const CONFIGURE_PACKAGES = `ln -s ../lib/node_modules/npm/bin/npm-cli.js /usr/local/bin/npm
+ln -s /usr/lib/jvm/default-java/bin/java /usr/share/maven/bin/mvn /usr/bin
+ln -s which.debianutils /usr/bin/which
+useradd --system --user-group haproxy
+systemd-tmpfiles --create haproxy.conf
+systemctl enable --now haproxy`
+
+export const nameOf = (host: number): string => `host-${host + 1}`
+
+/**
+ * Three Debian machines with systemd, Node.js, Java, Maven, nftables and HAProxy, and with Conclave's tarball in `/root`.
+ * They share no folder. They have no internet either, so npm and Maven work offline from warm caches.
+ * Give the test the tags `root`, `debian-server` and `maven-repository`.
+ */
+export class Site implements AsyncDisposable {
+  readonly hosts: Hosts = new Hosts(OUTSIDE + 1)
+  readonly project: Project = new Project()
+  /** `boot` fills this list, and `replace` changes it. */
+  readonly machines: SystemdMachine[] = []
+  readonly addresses: string[] = MACHINES.map(addressOf)
+  /** What each new machine gets a copy of, by its path there. */
+  #copies: Readonly<Record<string, string>> = {}
+  #registry = ''
+
+  async boot(): Promise<void> {
+    const { project } = this
+    const tarball = await project.pack('--no-parts')
+    const cache = project.beside('npm-cache')
+    project.write({ 'package.json': MANIFEST })
+    await project.install('--cache', cache, tarball)
+    await project.install('--cache', cache, '--global', '--prefix', project.beside('global'), tarball)
+    this.#registry = await shell('npm config get registry')
+    const npm = dirname(dirname(realpathSync((await shell('command -v npm')).trim())))
+    this.#copies = {
+      [`/root/${basename(tarball)}`]: tarball,
+      '/root/.npm': cache,
+      '/root/.m2/repository': realpathSync(MAVEN_REPOSITORY),
+      '/usr/local/lib/node_modules/npm': npm,
+    }
+    await Promise.all(MACHINES.map(host => this.#create(host)))
+  }
+
+  async #create(host: number): Promise<void> {
+    const machine = new SystemdMachine(this.project.beside(nameOf(host)), {
+      image: 'debian-server',
+      hostName: nameOf(host),
+      network: this.hosts.namespaceFileOf(host),
+      memoryBytes: MEMORY_BYTES,
+    })
+    this.machines[host] = machine
+    for (const [path, source] of Object.entries(this.#copies))
+      cpSync(source, machine.pathOf(path), { recursive: true })
+    machine.write({
+      '/root/.npmrc': `offline=true\naudit=false\nregistry=${this.#registry}`,
+      '/root/.m2/settings.xml': '<settings><offline>true</offline></settings>',
+    })
+    this.#publishNames()
+    await this.switchOn(host)
+    await machine.run(CONFIGURE_PACKAGES)
+  }
+
+  #publishNames(): void {
+    const lines = this.addresses.map((address, host) => `${address} ${nameOf(host)}\n`)
+    for (const machine of this.machines)
+      machine.write({ '/etc/hosts': `127.0.0.1 localhost\n${lines.join('')}` })
+  }
+
+  /** Cuts the power. The cable goes first, so that no peer sees a connection close. */
+  async switchOff(host: number): Promise<void> {
+    expect(this.machines[host]!.oomKills, `OOM kills on ${nameOf(host)}`).toBe(0)
+    this.hosts.disconnect(host)
+    await this.machines[host]!.switchOff()
+  }
+
+  async switchOn(host: number): Promise<void> {
+    this.hosts.reset(host, this.addresses[host])
+    await this.machines[host]!.boot()
+  }
+
+  /** Boots a new machine with the same name and an empty disk, and updates `/etc/hosts` on all machines. */
+  async replace(host: number, address: string = addressOf(host + 10)): Promise<void> {
+    await this.switchOff(host)
+    rmSync(this.machines[host]!.pathOf('/'), { recursive: true })
+    this.addresses[host] = address
+    await this.#create(host)
+  }
+
+  /** Sends steady requests from outside to port 80 of a machine. `rates` has the requests per second by path. */
+  traffic(host: number, rates: Readonly<Record<string, number>>): Traffic {
+    const args = [TRAFFIC, `http://${this.addresses[host]}`, JSON.stringify(rates)]
+    return new Traffic(this.hosts.start(OUTSIDE, [process.execPath, ...args]))
+  }
+
+  /** Resolves with the status of a request from outside, or `TimeoutError` if the firewall drops it. */
+  async askFromOutside(url: string, method = 'GET'): Promise<string> {
+    const script = `fetch('${url}', { method: '${method}', signal: AbortSignal.timeout(5000) }).then(({ status }) => status, ({ name }) => name).then(console.log)`
+    return this.hosts.start(OUTSIDE, [process.execPath, '-e', script]).line(line => line)
+  }
+
+  async logs(): Promise<string> {
+    const journals = this.machines.map(machine => machine.try('journalctl -n 60 -u "conclave*" --no-pager'))
+    return (await Promise.all(journals)).map(({ stdout }) => stdout).join('\n')
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const pid of this.hosts.processesOn(OUTSIDE)) process.kill(pid, 'SIGKILL')
+    await Promise.all(this.machines.map(machine => machine.switchOff()))
+    this.hosts[Symbol.dispose]()
+    await this.project[Symbol.asyncDispose]()
+  }
+}
