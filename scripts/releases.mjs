@@ -16,6 +16,7 @@ export const RELEASES = {
   '0.5.0': 'b0f98af',
   '0.6.0': 'eecf225',
   '0.7.0': '1b21cb6',
+  '0.8.0': '25b5bb7',
 }
 
 export const PREVIOUS_VERSION = Object.keys(RELEASES).at(-1)

@@ -1,0 +1,20 @@
+// Writes the folder `data` with release 25b5bb7. Needs Linux and Apache ZooKeeper. Usage: node write-data.mjs CHECKOUT
+
+import { writeHubs, writer } from '../data/writing-hubs.mjs'
+import * as writing from '../data/writing.mjs'
+import * as earlier from '../eecf225/write-additions.mjs'
+import { writeEphemeralRecords, writeTargets } from '../1b21cb6/write-additions.mjs'
+import { writeAdditions, writeAgentFiles, writeRunningService } from './write-additions.mjs'
+
+await writeAgentFiles()
+await writing.writeStoppedCluster(writer, { attempts: 2 })
+await writeHubs({ writeAdditions, backlogOptions: { expiresAt: earlier.expiresAt } })
+await writing.takeSnapshot(writer)
+await writing.writeZnodes(writer)
+await writing.writeRunningCluster(writer, 'running')
+await writing.writeRunningCluster(writer, 'secured', { auth: writing.AUTH })
+await writeTargets((await writing.openCluster(writer, 'programs')).cluster)
+await writeEphemeralRecords()
+await writeRunningService()
+await earlier.writeOverdueTasks()
+writing.saveAndExit(writer, import.meta.url)
