@@ -43,6 +43,8 @@ export interface HubOptions extends Pick<
   readonly backups?: (BackupRules & { readonly folder: string }) | undefined
   /** A backup for the first start in this folder. Later starts only warn of it. */
   readonly restore?: string | undefined
+  /** Whether the start turns off the store in `storeFolder`, which the hub's new peers cannot read. */
+  readonly leavesDefaultStore?: boolean | undefined
 }
 
 export interface HubSettings extends HubOptions {

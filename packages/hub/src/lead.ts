@@ -1,8 +1,15 @@
 import type { ZooKeeper } from '@conclave/client'
-import { checkBackup, clusterNames, connectCluster, serveCluster, type HubService } from '@conclave/cluster'
+import {
+  clusterNames,
+  connectCluster,
+  leaveDefaultStore,
+  serveCluster,
+  type HubService,
+} from '@conclave/cluster'
 import { availableMemory, UsageError } from '@conclave/core'
 import { readAccess } from './access/stored-access.ts'
 import { fetchBackup } from './backups/backup-destination.ts'
+import { checkRestorable } from './backups/check-restorable.ts'
 import { logRestore } from './backups/log-restore.ts'
 import { bucketAccessOf, fileOf, type HubSettings } from './hub-options.ts'
 import { connectSuperuser, connectTo, type HubServer } from './server/hub-server.ts'
@@ -25,7 +32,9 @@ export async function lead(
       reason:
         "to load the backup, start with an empty data folder, or use 'conclave restore' while the hub runs",
     })
-  const saved = backup && (await checkBackup(backup.file, { source: restore }))
+  // An ensemble that others run may have a store already.
+  const hasStore = (store ?? storeFolder) !== undefined || server.limits === undefined
+  const saved = backup && (await checkRestorable(backup.file, { source: restore!, hasStore }))
   const cluster = await chooseCluster(zk, saved?.cluster, settings)
   const connection = { ...server.client, auth, sasl, cron, openS3, store, storeFolder, logger, cluster }
   const valuesFolder = fileOf(settings, 'values')
@@ -35,6 +44,8 @@ export async function lead(
     await using superuser = await connectSuperuser(server, settings)
     logRestore(logger, await restored.restore(backup.file, { valuesFolder, superuser }))
   }
+  // This precedes `prepare`, which uses up the permission that asks for it.
+  if (settings.leavesDefaultStore === true) await leaveDefaultStore(zk, cluster)
   const isNew = await lacksKey()
   await server.prepare(zk, cluster)
   const service = await serveCluster(

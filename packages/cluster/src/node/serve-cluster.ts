@@ -1,7 +1,7 @@
 import { HubService, type HubNode, type HubServiceOptions } from '../hub/service/hub-service.ts'
 import { DEFAULT_LEASE_MS } from '../base/link/lease-messages.ts'
 import { FOLD_LIMITS } from '../queues/machine/queue-machine.ts'
-import { CAPACITY, type Capacity } from '../queues/model/limits.ts'
+import { capacityOf } from '../queues/model/limits.ts'
 import type { AnyTaskModule } from '../base/tasks/task.ts'
 import { HUB_NODE_ID } from '../base/znodes/layout.ts'
 import { startMember } from './member-node.ts'
@@ -60,10 +60,4 @@ export async function startService(join: JoinOptions, options: HubServiceOptions
     throw error
   }
   return service
-}
-
-function capacityOf(bytes: number): Capacity {
-  return bytes < CAPACITY.bytes
-    ? { bytes, tasks: Math.floor((CAPACITY.tasks * bytes) / CAPACITY.bytes) }
-    : CAPACITY
 }

@@ -56,6 +56,11 @@ export function parsePresets(text: string, place: string): HubSecret[] {
 }
 
 /** @internal */
-export function formatPresets(secrets: readonly Omit<HubSecret, 'queues'>[]): string {
-  return secrets.map(({ name, scope, sha256 }) => `${name}:${scope}:sha256=${sha256}`).join(',')
+export function formatPresets(secrets: readonly HubSecret[]): string {
+  return secrets
+    .map(
+      ({ name, scope, queues, sha256 }) =>
+        `${name}:${scope}${queues?.length ? `=${queues.join('+')}` : ''}:sha256=${sha256}`,
+    )
+    .join(',')
 }

@@ -11,7 +11,7 @@ export interface MemoryPlan extends HubLimits {
   readonly heapMib: number
 }
 
-/** Divides the memory between a hub and its server. docs/guides/capacity.md has the shares. Throws `UsageError`. */
+/** Divides the memory between a hub and its server. docs/guides/capacity.md has the shares. Throws `UsageError`. @internal */
 export function planMemory(memoryBytes: number): MemoryPlan {
   const mib = Math.min(MAX_MIB, Math.floor(memoryBytes / MIB))
   if (mib < MIN_MIB)
@@ -25,7 +25,7 @@ export function planMemory(memoryBytes: number): MemoryPlan {
   }
 }
 
-/** A hub stays below three quarters of its plan. So `--memory 2GB` suits a machine that shows 1,800 MiB. */
+/** A hub stays below three quarters of its plan. So `--memory 2GB` suits a machine that shows 1,800 MiB. @internal */
 export function memoryWarning(givenBytes: number, availableBytes: number): string | undefined {
   if (0.75 * Math.min(givenBytes, MAX_MIB * MIB) <= availableBytes) return undefined
   const mib = (bytes: number): number => Math.floor(bytes / MIB)

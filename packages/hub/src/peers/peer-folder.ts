@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync 
 import { rm, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { acceptFormat, codeOf, messageOf, nodeDisk, parseJson, UsageError } from '@conclave/core'
-import { dataFilesIn, hasWrites, PEER_FOLDER, removeEmptyFiles } from '@conclave/launcher'
+import { dataFilesIn, hasWrites, PEER_FOLDER, removeEmptyFiles, serverFile } from '@conclave/launcher'
 import type { PeerState } from './founding.ts'
 import { purgeLogs } from './log-purge.ts'
 
@@ -13,6 +13,8 @@ const FOLDER_FORMAT = 1
 /** The size of the test write. The disk's reserve is larger, so the write succeeds once that is released. */
 const PROBE_BYTES = 1024 * 1024
 const FORMAT_FILE = 'format.json'
+/** Holds the epoch of the adopted data, until the cluster has its first quorum. */
+const ADOPTED_FILE = 'adopted'
 
 /** The files of a hub's Apache ZooKeeper, in the hub's data folder. @internal */
 export class PeerFolder {
@@ -68,7 +70,7 @@ export class PeerFolder {
       )
   }
 
-  /** From now on, no single hub opens the folder. */
+  /** From now on, no single hub opens the folder, unless `undoAdoption` allows it. */
   create(member: string): void {
     mkdirSync(this.#data, { recursive: true, mode: 0o700 })
     this.write(FORMAT_FILE, JSON.stringify({ format: FOLDER_FORMAT }))
@@ -99,11 +101,48 @@ export class PeerFolder {
   }
 
   /** Makes the data of the single hub those of the server. Both have the same format. */
-  async adopt(): Promise<void> {
+  async adopt(epoch: number): Promise<void> {
+    this.write(ADOPTED_FILE, String(epoch))
+    await nodeDisk.syncFolder(this.path)
     this.prepareEmpty(false)
     rmSync(join(this.#data, VERSION), { recursive: true, force: true })
     renameSync(join(this.#dataDir, VERSION), join(this.#data, VERSION))
     await nodeDisk.syncFolder(this.#data)
+  }
+
+  /**
+   * Whether the folder has the data of a single hub that no peer can have copied. Apache's leader durably raises
+   * `acceptedEpoch` before it sends anything to its first follower.
+   */
+  get canUndoAdoption(): boolean {
+    if (!existsSync(this.path)) return false
+    const { data } = this
+    if (data !== 'shared') return data === 'single'
+    const adopted = readNumber(join(this.path, ADOPTED_FILE))
+    return (
+      adopted !== undefined && (readNumber(join(this.#data, VERSION, 'acceptedEpoch')) ?? adopted) <= adopted
+    )
+  }
+
+  /** Gives the data back to the single hub if `canUndoAdoption`. The server must have ended. */
+  async undoAdoption(): Promise<void> {
+    if (!this.canUndoAdoption) return
+    if (this.data === 'shared') {
+      for (const name of ['currentEpoch', 'acceptedEpoch'])
+        rmSync(join(this.#data, VERSION, name), { force: true })
+      renameSync(join(this.#data, VERSION), join(this.#dataDir, VERSION))
+      await nodeDisk.syncFolder(this.#dataDir)
+    }
+    // The log stays, because it may explain the failure.
+    const log = serverFile(this.path, 'log')
+    if (existsSync(log)) renameSync(log, join(this.#dataDir, 'conclave-server.migration-log'))
+    rmSync(this.path, { recursive: true })
+  }
+
+  /** The cluster has a quorum, so this hub may neither found another cluster nor serve alone. */
+  async finishFounding(): Promise<void> {
+    for (const marker of [this.#permission, join(this.path, ADOPTED_FILE), this.#seed])
+      if (existsSync(marker)) await setMarker(marker, false)
   }
 
   /** Removes the epochs and the empty snapshot of an earlier start, which would decide about the vote. */
@@ -117,6 +156,10 @@ export class PeerFolder {
   removeEmptyFiles(): void {
     removeEmptyFiles(this.#data)
   }
+}
+
+function readNumber(file: string): number | undefined {
+  return existsSync(file) ? Number.parseInt(readFileSync(file, 'utf8'), 10) : undefined
 }
 
 async function setMarker(file: string, isSet: boolean): Promise<void> {

@@ -10,7 +10,7 @@ export const SECRET_VARIABLE = 'CONCLAVE_HUB_SECRET'
 const OFFSETS = { state: 10, quorum: 11, election: 12, node: 13, client: 14 } as const
 const PEER = /^(?:\[([\da-f:.]+)\]|([a-z\d][\w.-]*))(?::(\d{1,5}))?$/
 
-/** A hub, with the port of its applications. */
+/** A hub, with the port of its applications. @internal */
 export interface Peer extends Endpoint {
   /** Its place among the sorted names, from 1. So the order of the list does not matter. */
   readonly id: number
@@ -62,7 +62,7 @@ export function serverOf(peer: Peer): EnsembleServer {
   }
 }
 
-/** Finds this machine by its name, or else by its addresses. Throws `UsageError`. */
+/** Finds this machine by its name, or else by its addresses. Throws `UsageError`. @internal */
 export async function findSelf(peers: readonly Peer[], given: string | undefined): Promise<Peer> {
   const label = (name: string): string => name.toLowerCase().split('.')[0]!
   let found = peers.filter(({ host, name }) =>

@@ -30,11 +30,14 @@ interface Extras {
   readonly instance?: string
   readonly wallMs?: number
   readonly health?: HealthReport | undefined
+  /** Why this hub does not begin the cluster, although its peers are ready. */
+  readonly obstacle?: string | undefined
   /** By the name of each peer: the instance that has answered last, or `null` for no answer. */
   readonly reached?: Readonly<Record<string, string | null>>
 }
 
-export type PeerAnswer = { readonly seen: Seen } & Pick<PeerFacts, 'report' | 'aheadMs' | 'reaches'>
+export type PeerAnswer = { readonly seen: Seen } & Pick<Extras, 'obstacle'> &
+  Pick<PeerFacts, 'report' | 'aheadMs' | 'reaches'>
 
 /** Tells the state of this hub to every client with the secret, and asks the other hubs for theirs. */
 export class PeerTalk {
@@ -43,6 +46,7 @@ export class PeerTalk {
   readonly self: Peer
   readonly others: readonly Peer[]
   health: HealthReport | undefined
+  obstacle: string | undefined
   readonly #network: Network
   readonly #peers: readonly Peer[]
   readonly #instance = randomUUID()
@@ -63,6 +67,7 @@ export class PeerTalk {
         instance: this.#instance,
         wallMs: nodeClock.wallMs(),
         health: this.health,
+        obstacle: this.obstacle,
         reached: this.#reached,
       }
       const names = { self: self.name, peers: namesOf(this.#peers) }
@@ -75,7 +80,8 @@ export class PeerTalk {
     const askedAtMs = nodeClock.wallMs()
     const { answer, error } = await this.#read(peer)
     const seen = this.#judge(peer, answer, error)
-    const { instance, wallMs, health, reached }: Extras = seen.problem === undefined ? (answer as Extras) : {}
+    const { instance, wallMs, health, obstacle, reached }: Extras =
+      seen.problem === undefined ? (answer as Extras) : {}
     if (!isRecord(answer)) this.#reached[peer.name] = null
     else if (instance === undefined) delete this.#reached[peer.name]
     else this.#reached[peer.name] = instance
@@ -83,6 +89,7 @@ export class PeerTalk {
     return {
       seen,
       report: health,
+      obstacle,
       // The peer has read its clock at some moment of this request.
       aheadMs: wallMs && wallMs - Math.min(Math.max(wallMs, askedAtMs), nodeClock.wallMs()),
       reaches:

@@ -98,7 +98,9 @@ export class PeerWatch implements HubPeers {
   }
 }
 
-function knock(endpoint: Endpoint): Promise<'open' | 'refused' | 'silent'> {
+export type KnockResult = 'open' | 'refused' | 'silent'
+
+export function knock(endpoint: Endpoint): Promise<KnockResult> {
   return new Promise(resolve => {
     const connection = nodeNetwork.connect(endpoint)
     const timer = nodeClock.setTimer(CONNECT_MS, () => connection.destroy())

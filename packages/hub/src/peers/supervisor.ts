@@ -43,6 +43,8 @@ export interface SupervisorOptions extends PeerServerOptions {
   readonly openS3: OpenS3
   readonly memoryBytes: number
   readonly hasBackup: boolean
+  /** The epoch of the last write, if the folder has the data of a single hub. */
+  readonly singleEpoch: number
   readonly logger: Logger
 }
 
@@ -122,8 +124,7 @@ class Supervisor implements ServerSupervisor {
   onQuorum(): void {
     this.#failedStarts = 0
     // The next quorum tries again.
-    if (this.isSeed) this.#folder.setSeed(false).catch(() => {})
-    if (this.#folder.hasPermission) this.#folder.setPermission(false).catch(() => {})
+    this.#folder.finishFounding().catch(() => {})
     this.#mark
       ?.write(namesOf(this.#options.peers), this.#closing.signal)
       .catch((error: Error) => (this.#refusal = error))
@@ -134,6 +135,8 @@ class Supervisor implements ServerSupervisor {
     this.#mark?.close()
     await this.closed.catch(() => {})
     await Promise.all([this.server.kill(), this.#listener?.close()])
+    // Releases up to 0.8.0 cannot undo an adoption at their start.
+    await this.#folder.undoAdoption()
   }
 
   #report(): PeerReport {
@@ -160,16 +163,21 @@ class Supervisor implements ServerSupervisor {
       const reason = server.lastError ?? 'its log names no error; the disk may have been full'
       const isDiskAtFault = end === 'failedWrite' || (await this.#folder.whyUnwritable()) !== undefined
       if (!isDiskAtFault && ++this.#failedStarts > MAX_FAILED_STARTS)
-        throw new ConclaveError(
-          `the hub's ZooKeeper does not start: ${reason}; see ${server.log}. If its files are damaged and both other hubs serve, start this hub with an empty folder`,
-          { code: 'ENSEMBLE_START' },
-        )
+        throw new ConclaveError(`the hub's ZooKeeper does not start: ${reason}; ${this.#startAdvice}`, {
+          code: 'ENSEMBLE_START',
+        })
       this.#options.logger.log('error', "the hub's ZooKeeper has ended, and starts again", {
         lastError: reason,
         log: server.log,
       })
       await sleep(nodeClock, RESTART_MS, this.#closing.signal)
     }
+  }
+
+  get #startAdvice(): string {
+    return this.#folder.canUndoAdoption
+      ? 'no peer has copied the data, so this hub can still start without --peers'
+      : `see ${this.server.log}. If its files are damaged and both other hubs serve, start this hub with an empty folder`
   }
 
   async #awaitDisk(): Promise<void> {
@@ -187,7 +195,7 @@ class Supervisor implements ServerSupervisor {
     const step = await this.#awaitStep()
     this.#folder.create(this.#member)
     if (step === 'found' || step === 'adopt') await this.#folder.setSeed(true)
-    if (step === 'adopt') await this.#folder.adopt()
+    if (step === 'adopt') await this.#folder.adopt(this.#options.singleEpoch)
     else if (step !== 'start') this.#folder.prepareEmpty(step !== 'join')
     await this.server.start(planMemory(this.#options.memoryBytes).heapMib)
     return step
@@ -207,6 +215,7 @@ class Supervisor implements ServerSupervisor {
       const reason =
         step.type === 'wait' ? step.reason : isNew ? await this.#mark?.obstacle(signal) : undefined
       signal.throwIfAborted()
+      this.#talk.obstacle = isNew ? reason : undefined
       this.#say(reason && `this hub waits, because ${reason}`)
       if (reason === undefined) return step.type
     }

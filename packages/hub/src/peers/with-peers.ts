@@ -1,13 +1,14 @@
 import { existsSync } from 'node:fs'
 import type { OpenS3 } from '@conclave/cluster'
-import { adaptLogger, availableMemory, nodeDisk, UsageError } from '@conclave/core'
+import { adaptLogger, availableMemory, nodeDisk, UsageError, type Endpoint } from '@conclave/core'
 import type { HubOptions } from '../hub-options.ts'
 import { memoryWarning, planMemory } from './memory-plan.ts'
 import { recallAddresses } from './peer-addresses.ts'
 import { PeerFolder } from './peer-folder.ts'
 import { findSelf, listenHostOf, parsePeers } from './peer-list.ts'
 import { parseSecrets } from './peer-secret.ts'
-import { settleSingleData } from './single-data.ts'
+import type { PeerServerOptions } from './peer-server.ts'
+import { checkSingleData } from './single-data.ts'
 import { superviseServer } from './supervisor.ts'
 
 type Placed = HubOptions & { readonly port: number }
@@ -26,19 +27,26 @@ export interface PeerOptions {
   readonly openS3: OpenS3
 }
 
-/** Returns the options of one of three hubs. Throws `UsageError` and `NewerFormatError`. @internal */
-export async function withPeers(options: Placed, given: PeerOptions): Promise<Placed> {
+/** The checked settings of one of three hubs. @internal */
+export interface Peering extends PeerServerOptions {
+  readonly memoryBytes: number
+  readonly openS3: OpenS3
+  /** Where the hub listens for applications. */
+  readonly listen: Endpoint
+}
+
+/** Throws `UsageError` and `NewerFormatError`. @internal */
+export async function resolvePeering(options: Placed, given: PeerOptions): Promise<Peering> {
   const { openS3 } = given
-  const { dataDir, store, cluster = 'default', restore, sasl } = options
+  const { dataDir, store, sasl } = options
   const peers = parsePeers(given.peers, options.port)
   const secrets = parseSecrets(given.secret)
   if (sasl !== undefined)
     throw new UsageError('hubs with --peers have no SASL: move this cluster with a backup and --restore')
-  const folder = new PeerFolder(dataDir)
-  recallAddresses(folder, peers)
+  recallAddresses(new PeerFolder(dataDir), peers)
   const self = await findSelf(peers, given.self || undefined)
   const memoryBytes = given.memoryBytes ?? availableMemory()
-  const { znodeBytes } = planMemory(memoryBytes)
+  planMemory(memoryBytes)
   const logger = adaptLogger(options.logger)
   const warning = memoryWarning(memoryBytes, availableMemory())
   if (warning !== undefined)
@@ -46,20 +54,30 @@ export async function withPeers(options: Placed, given: PeerOptions): Promise<Pl
   const { installedZooKeeper } = await import('@conclave/launcher/apache')
   const installation = installedZooKeeper()
   if (store && !store.includes('://')) await nodeDisk.makeFolder(store)
-  if (folder.data === 'single') await settleSingleData(dataDir, znodeBytes)
+  const listen = { host: options.host || listenHostOf(self), port: self.port }
+  return { peers, self, secrets, installation, memoryBytes, openS3, listen }
+}
+
+/** Returns the options of one of three hubs. Throws `UsageError`. @internal */
+export async function withPeers(options: Placed, peering: Peering): Promise<Placed> {
+  const { dataDir, store, cluster = 'default', restore } = options
+  const { peers, listen, memoryBytes } = peering
+  const folder = new PeerFolder(dataDir)
+  const singleEpoch = folder.data === 'single' ? await checkSingleData(options, planMemory(memoryBytes)) : 0
+  // Only a former single hub has objects of its own. Another data folder would look like a copy of the cluster.
+  const hasOwnStore = existsSync(options.storeFolder!)
   const [first, ...others] = peers.map(({ host, port }) => ({ host, port }))
   return {
     ...options,
-    host: options.host || listenHostOf(self),
-    port: self.port,
-    // Only a former single hub has objects of its own. Another data folder would look like a copy of the cluster.
-    storeFolder: existsSync(options.storeFolder!) ? options.storeFolder : undefined,
+    ...listen,
+    storeFolder: hasOwnStore ? options.storeFolder : undefined,
+    leavesDefaultStore: hasOwnStore && !store && folder.data !== 'none' && folder.hasPermission,
     ...(options.address === undefined && { address: first, also: others }),
     ensemble: () =>
       superviseServer({
-        ...{ dataDir, peers, self, secrets, installation, store, cluster, openS3, memoryBytes },
+        ...{ ...peering, dataDir, store, cluster, singleEpoch },
         hasBackup: restore !== undefined,
-        logger,
+        logger: adaptLogger(options.logger),
       }),
   }
 }

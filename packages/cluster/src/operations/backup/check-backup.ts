@@ -15,3 +15,13 @@ export async function checkBackup(
   await using backup = await BackupReader.open(nodeDisk, file, options.signal, options.source)
   return backup.info
 }
+
+/** Like `checkBackup`, and also returns the access record if a hub has taken the backup. @internal */
+export async function checkHubBackup(
+  file: string,
+  source: string,
+): Promise<BackupInfo & { readonly hubAccess: string | undefined }> {
+  const { BackupReader } = await import('./backup-reader.ts')
+  await using backup = await BackupReader.open(nodeDisk, file, undefined, source)
+  return { ...backup.info, hubAccess: backup.moment.hubAccess }
+}

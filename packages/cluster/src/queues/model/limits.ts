@@ -65,3 +65,10 @@ export const MAX_RECORD_BYTES = 1_000_000
 export function jsonBytes(value: unknown): number {
   return value === undefined ? 0 : Buffer.byteLength(JSON.stringify(value))
 }
+
+/** The capacity of a leader that may keep this many bytes of tasks. */
+export function capacityOf(bytes: number): Capacity {
+  return bytes < CAPACITY.bytes
+    ? { bytes, tasks: Math.floor((CAPACITY.tasks * bytes) / CAPACITY.bytes) }
+    : CAPACITY
+}

@@ -34,6 +34,8 @@ export interface StoreSetting {
   readonly retired?: readonly RetiredLocation[] | undefined
   /** Set by `store off`. The cluster takes its objects back, and writes no new objects to the store. */
   readonly isClosing?: boolean | undefined
+  /** The cluster has only left its default store, so the option `store` of a node still applies. */
+  readonly awaitsUrl?: boolean | undefined
   /** Identifies the cluster that owns `place`. See `birthOf`. */
   readonly birth?: string | undefined
   /**
@@ -57,8 +59,8 @@ export const NO_STORE: StoreSetting = { earlier: [] }
 
 /** Release 0.4.0 drops `unseen`, `copiedFrom` and `retired`, and so leaves those places alone. */
 export function encodeSetting(setting: StoreSetting): Buffer {
-  const { place, earlier, isClosing, birth, home, unseen, copiedFrom, retired } = setting
-  return encodeRecord({ place, earlier, isClosing, birth, home, unseen, copiedFrom, retired })
+  const { place, earlier, isClosing, awaitsUrl, birth, home, unseen, copiedFrom, retired } = setting
+  return encodeRecord({ place, earlier, isClosing, awaitsUrl, birth, home, unseen, copiedFrom, retired })
 }
 
 /** Throws `STORE_UNUSABLE` if the record is damaged, and `NewerFormatError`. */

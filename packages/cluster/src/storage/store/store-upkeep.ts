@@ -55,7 +55,8 @@ export class StoreUpkeep {
     if (place !== undefined && (url !== place.url || (store.defaultUrl ?? setting.home) !== setting.home))
       return this.#change(() => ({ ...setting, place: { ...place, url: url! } }))
     if (wantedUrl !== undefined && wantedUrl !== url) {
-      if (place?.isDefault === true && setting.isClosing !== true) return moveTo(wantedUrl)
+      const hasDefault = place?.isDefault === true && setting.isClosing !== true
+      if (hasDefault || setting.awaitsUrl === true) return moveTo(wantedUrl)
       const reason = `the cluster has ${url ?? 'turned its store off'}; 'conclave store set' changes that`
       term.logger.log('warn', 'the option store of this node has no effect', { reason })
     }
@@ -83,9 +84,8 @@ export class StoreUpkeep {
     term.logger.log('info', 'the cluster no longer uses the store')
     await this.#change(async () => {
       const retired = state === 'empty' ? undefined : await retire(term, store, setting, signal)
-      return retired === undefined
-        ? NO_STORE
-        : { ...NO_STORE, retired: [...(setting.retired ?? []), retired] }
+      const off = { ...NO_STORE, awaitsUrl: setting.awaitsUrl }
+      return retired === undefined ? off : { ...off, retired: [...(setting.retired ?? []), retired] }
     })
   }
 

@@ -1,11 +1,20 @@
-import { existsSync } from 'node:fs'
+import { existsSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { setFlagsFromString } from 'node:v8'
 import type { Command } from 'commander'
 import { DEFAULT_HUB_PORT } from '@conclave/client'
 import { codeOf, formatEndpoint, forShell, nodeDisk, UsageError } from '@conclave/core'
-import { parsePresets, startHub, withPeers, type Hub, type HubOptions } from '@conclave/hub'
-import { SECRET_VARIABLE } from '@conclave/hub/peers'
+import {
+  parsePresets,
+  resolvePeering,
+  startHub,
+  undoFailedMigration,
+  untilMigratable,
+  withPeers,
+  type Hub,
+  type HubOptions,
+} from '@conclave/hub'
+import { PeerFolder, SECRET_VARIABLE } from '@conclave/hub/peers'
 import {
   checkServerFolder,
   closeServerFolder,
@@ -27,15 +36,39 @@ import { takeStartReport } from '../../systemd/start-report.ts'
 import { print } from '../../terminal/line-writer.ts'
 import { say } from '../../terminal/output.ts'
 import { ACCESS_VARIABLE, KEY_VARIABLE, portNumber, type HubValues } from './options.ts'
+import { stagedBackupOf } from './staged-backup.ts'
 import { explainTakenPort } from './taken-port.ts'
 import { unusedSettings } from './unused-settings.ts'
 import { dataFolderOf } from './with-access.ts'
 import { withServers } from './with-servers.ts'
 
+type Placed = HubOptions & { readonly port: number }
+
 export async function serveHub(values: HubValues, command: Command, signal: AbortSignal): Promise<void> {
   // The folder's socket admits everybody who can open it, and backups contain the hub's key.
   process.umask(0o077)
   const options = await optionsOf(values, command)
+  const { peers, self, memory } = values
+  if (!peers) return runHub(withDashboard(options, values), signal)
+
+  const secret = process.env[SECRET_VARIABLE]
+  const peering = await resolvePeering(options, { peers, secret, self, memoryBytes: memory, openS3 })
+  const folder = new PeerFolder(options.dataDir)
+  if (folder.data === 'single' && folder.hasPermission) {
+    const alone = withDashboard({ ...options, ...peering.listen }, values)
+    await runHub(alone, signal, ended => untilMigratable(alone, peering, ended))
+    if (signal.aborted) return
+    say('Both peers are ready, so this hub restarts as one of three.')
+  }
+  await runHub(withDashboard(await withPeers(options, peering), values), signal)
+}
+
+/** Runs a hub until the signal aborts, or `until` resolves. `ended` aborts when the hub stops for any reason. */
+async function runHub(
+  options: HubOptions,
+  signal: AbortSignal,
+  until: (ended: AbortSignal) => Promise<void> = aborted,
+): Promise<void> {
   await using _lock = options.ensemble && (await lockFolder(options.dataDir))
   closeServerFolder(options.dataDir)
   await using hub = await startHub({ ...options, signal }).catch((error: Error) => {
@@ -44,13 +77,15 @@ export async function serveHub(values: HubValues, command: Command, signal: Abor
     throw full === undefined ? explainTakenPort(error, options) : unusableFolder(options.dataDir, full)
   })
   if (hub === undefined) return
+  rmSync(stagedBackupOf(options.dataDir), { force: true })
   // Load the S3 client now. A cluster can get a bucket at any time, also after a deployment has removed the
   // hub's files.
   await loadS3Client().catch(() => {})
   collectLessOften()
   await introduce(hub, options)
   takeStartReport()?.(true)
-  await Promise.race([aborted(signal), hub.failure])
+  const ending = new AbortController()
+  await Promise.race([aborted(signal), hub.failure, until(ending.signal)]).finally(() => ending.abort())
 }
 
 /**
@@ -70,20 +105,22 @@ async function lockFolder(dataDir: string): Promise<AsyncDisposable> {
   })
 }
 
-async function optionsOf(values: HubValues, command: Command): Promise<HubOptions> {
+async function optionsOf(values: HubValues, command: Command): Promise<Placed> {
   const { peers, connect, self, memory, clientConfig } = values
   const config: ClientConfig = clientConfig ? readClientConfig(clientConfig) : {}
   const { auth, sasl, tls } = config
   const logging = auditLogger(command, { showsTimes: true })
   const unused = unusedSettings({ values, config, env: process.env, flagVariables: variablesOf(command) })
   for (const sentence of unused) logging.logger.log('warn', sentence)
-  let options: HubOptions & { readonly port: number } = { ...commonOptionsOf(values), ...logging, auth, sasl }
+  const options: Placed = { ...commonOptionsOf(values), ...logging, auth, sasl }
   if (peers && connect) throw new UsageError('hubs with --peers run their own servers: leave out --connect')
   if (!peers && (self || memory)) throw new UsageError('--self and --memory need --peers')
+  await undoFailedMigration(options.dataDir)
   if (!peers || !existsSync(join(options.dataDir, PEER_FOLDER))) await checkServerFolder(options.dataDir)
-  const secret = process.env[SECRET_VARIABLE]
-  if (peers) options = await withPeers(options, { peers, secret, self, memoryBytes: memory, openS3 })
-  if (connect) options = withServers(connect, tls, options)
+  return connect ? withServers(connect, tls, options) : options
+}
+
+function withDashboard(options: Placed, values: HubValues): HubOptions {
   const { port } = options
   const dashboard = {
     host: values.dashboardHost || '127.0.0.1',
@@ -94,7 +131,7 @@ async function optionsOf(values: HubValues, command: Command): Promise<HubOption
   return { ...options, dashboard }
 }
 
-function commonOptionsOf(values: HubValues): HubOptions & { readonly port: number } {
+function commonOptionsOf(values: HubValues): Placed {
   const { host, address, cluster, store, restore, backups, backupEvery, backupsKept } = values
   const dataDir = dataFolderOf(values)
   const port = values.port ?? platformPort() ?? DEFAULT_HUB_PORT
@@ -105,7 +142,7 @@ function commonOptionsOf(values: HubValues): HubOptions & { readonly port: numbe
   return {
     ...{ dataDir, host, port, address, cluster, cron, store, openS3 },
     storeFolder: defaultStoreOf(dataDir),
-    restore: restore || undefined,
+    restore: restore || [stagedBackupOf(dataDir)].find(existsSync),
     workerTimeoutMs: values.workerTimeout,
     presets: {
       privateKey: variable(KEY_VARIABLE) || undefined,
