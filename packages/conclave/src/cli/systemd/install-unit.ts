@@ -1,19 +1,20 @@
 // `--systemd` installs one of the units in `deploy` unchanged, and puts what is special to this machine into a drop-in.
 
-import { spawnSync } from 'node:child_process'
 import { copyFileSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { messageOf, nodeClock, parseJson, sleep, UsageError } from '@conclave/core'
+import { nodeClock, parseJson, sleep, UsageError } from '@conclave/core'
 import { FAILURE_LINES } from '../agents/local-presence.ts'
 import { Exit, ExitCode } from '../exit.ts'
 import { interruptSignal } from '../interrupt.ts'
 import { say, sayAt } from '../terminal/output.ts'
+import { run } from './run.ts'
 import { START_FILE_VARIABLE, type StartReport } from './start-report.ts'
+import { provideUser } from './unit-user.ts'
 
 const UNIT_FOLDER = '/etc/systemd/system'
 /** The `PATH` of a unit. */
-const UNIT_PATH = ['/usr/local/sbin', '/usr/local/bin', '/usr/sbin', '/usr/bin']
+export const UNIT_PATH: readonly string[] = ['/usr/local/sbin', '/usr/local/bin', '/usr/sbin', '/usr/bin']
 const POLL_MS = 200
 
 export interface Unit {
@@ -25,6 +26,8 @@ export interface Unit {
   readonly user: string
   /** Further lines for the section `[Service]`. */
   readonly settings?: readonly string[]
+  /** Resolves to the unit's state, such as `is ready`, once its start has succeeded. Default: the unit's `StartReport` decides. */
+  readonly pollStart?: () => Promise<string | undefined>
 }
 
 /** A file that configures a unit. Without a `text`, it does not exist. */
@@ -53,32 +56,17 @@ export function checkSystemd({ file }: Unit): void {
  */
 export async function installUnit(unit: Unit, ownFiles: readonly UnitFile[] = []): Promise<void> {
   const { name, file, user } = unit
-  const signal = interruptSignal()
-  if (spawnSync('id', [user]).status !== 0) run('useradd', '--system', '--create-home', user)
+  provideUser(user)
   const installed = join(UNIT_FOLDER, basename(file))
   // An operator may have edited an installed unit.
   if (!existsSync(installed)) copyFileSync(shippedUnit(file), installed)
-  const property = (key: string): string => run('systemctl', 'show', '--value', '--property', key, name)
-  const wasRunning = property('SubState') === 'running'
+  const wasRunning = isRunning(unit)
   const files = [...ownFiles, dropInOf(unit)]
   const previous = files.map(each => ({ ...each, text: readIfPresent(each.path) }))
   say(`Starting ${name}. Its log is in 'journalctl -u ${name}'.`)
   restartWith(name, files)
+  if (await awaitStart(unit)) return
 
-  const invocation = property('InvocationID')
-  const isSameRun = (): boolean =>
-    property('SubState') === 'running' && property('InvocationID') === invocation
-  let report: StartReport | undefined
-  while ((report = readReport(name)) === undefined && isSameRun()) await sleep(nodeClock, POLL_MS, signal)
-  if (report?.isReady) {
-    for (const [level, line] of report.said) sayAt(level, line)
-    return say(`${name} is ready, and starts at every boot.`)
-  }
-
-  run('journalctl', '--sync')
-  const filter = `_SYSTEMD_INVOCATION_ID=${invocation}`
-  for (const line of run('journalctl', '--output=cat', `--lines=${FAILURE_LINES}`, filter).split('\n'))
-    say(line)
   const goesBack = wasRunning && previous.some(({ text }, index) => text !== files[index]!.text)
   if (goesBack) restartWith(name, previous)
   const consequence = goesBack
@@ -86,6 +74,42 @@ export async function installUnit(unit: Unit, ownFiles: readonly UnitFile[] = []
     : `systemd keeps trying until you run 'systemctl disable --now ${name}'`
   sayAt('error', `conclave: ${name} has not started as the user ${user}; ${consequence}`)
   throw new Exit(ExitCode.failure)
+}
+
+/** Resolves to whether the unit's current run has started. It says so, or shows the unit's last lines. */
+export async function awaitStart(unit: Unit): Promise<boolean> {
+  const { name, pollStart } = unit
+  const signal = interruptSignal()
+  const invocation = propertyOf(unit, 'InvocationID')
+  for (; ; await sleep(nodeClock, POLL_MS, signal)) {
+    const report = pollStart === undefined ? readReport(name) : undefined
+    const state = report?.isReady ? 'is ready' : await pollStart?.()
+    if (state !== undefined) {
+      for (const [level, line] of report?.said ?? []) sayAt(level, line)
+      say(`${name} ${state}, and starts at every boot.`)
+      return true
+    }
+    if (report !== undefined || !isRunning(unit) || propertyOf(unit, 'InvocationID') !== invocation) break
+  }
+  run('journalctl', '--sync')
+  const filter = `_SYSTEMD_INVOCATION_ID=${invocation}`
+  for (const line of run('journalctl', '--output=cat', `--lines=${FAILURE_LINES}`, filter).split('\n'))
+    say(line)
+  return false
+}
+
+export function propertyOf({ name }: Unit, key: string): string {
+  return run('systemctl', 'show', '--value', '--property', key, name)
+}
+
+export function isRunning(unit: Unit): boolean {
+  return propertyOf(unit, 'SubState') === 'running'
+}
+
+/** Whether the unit is enabled and runs, and `installUnit` would change none of its files. */
+export function isInstalled(unit: Unit, ownFiles: readonly UnitFile[]): boolean {
+  const isSame = [...ownFiles, dropInOf(unit)].every(({ path, text }) => readIfPresent(path) === text)
+  return isSame && isRunning(unit) && propertyOf(unit, 'UnitFileState') === 'enabled'
 }
 
 function dropInOf({ name, settings = [] }: Unit): UnitFile {
@@ -140,14 +164,4 @@ function readReport(name: string): StartReport | undefined {
 /** `deploy` lies beside `packages` in a clone, and beside `lib` in the tarball. */
 function shippedUnit(file: string): string {
   return fileURLToPath(new URL(`../../../../../deploy/${file}`, import.meta.url))
-}
-
-function run(command: string, ...args: string[]): string {
-  const { status, stdout, stderr, error } = spawnSync(command, args, { encoding: 'utf8' })
-  if (status === 0) return stdout.trim()
-  sayAt(
-    'error',
-    `conclave: '${[command, ...args].join(' ')}' has failed: ${error ? messageOf(error) : stderr.trim()}`,
-  )
-  throw new Exit(ExitCode.failure)
 }

@@ -4,8 +4,10 @@ import type { Command } from 'commander'
 import { CONNECT_VARIABLE } from '../../../api/settings.ts'
 import { parseS3Location } from '../../../s3/s3-location.ts'
 import { environmentWithoutFiles } from '../../input/env-file.ts'
+import { withVariables } from '../../systemd/environment-file.ts'
 import { checkSystemd, installUnit, readIfPresent, type Unit } from '../../systemd/install-unit.ts'
 import { PROGRAM_UNIT_PREFIX, PROGRAM_USER } from '../../systemd/program-units.ts'
+import { provideHome, provideUser } from '../../systemd/unit-user.ts'
 import { say } from '../../terminal/output.ts'
 import type { UpOptions } from './up-options.ts'
 
@@ -30,6 +32,9 @@ export async function installProgram(
   const settings = [
     `WorkingDirectory=${folder.replaceAll('%', '%%')}`,
     `Environment=${quoteForUnit(`PWD=${folder}`)}`,
+    // An installed unit stays as it is, and that of 0.7.0 lacks this folder.
+    `StateDirectory=conclave-${name}`,
+    'StateDirectoryMode=0700',
     'ExecStart=',
     `ExecStart=/usr/bin/env ${words.map(word => quoteForUnit(word.split('$').join('$$'))).join(' ')}`,
   ]
@@ -51,6 +56,12 @@ export async function installProgram(
   const variables = variablesOfFlags(command)
   if (command.getOptionValueSource('connect') === 'cli') variables.set(CONNECT_VARIABLE, connect!)
   const text = withVariables(readIfPresent(envFile) ?? '', variables)
+  // The agent keeps its files below the home folder.
+  if (!provideHome(provideUser(PROGRAM_USER)))
+    settings.push(
+      `Environment=XDG_DATA_HOME=/var/lib/conclave-${name}.data`,
+      `StateDirectory=conclave-${name}.data`,
+    )
   say(`The unit runs in ${folder} as the user ${PROGRAM_USER}, with the variables of ${envFile}.`)
   await installUnit(unit, [{ path: envFile, text, mode: 0o600 }])
 }
@@ -72,16 +83,6 @@ function variablesOfFlags(command: Command): Map<string, string | undefined> {
     ),
   )
   return new Map(names.map(name => [name, shell[name]]))
-}
-
-/** Replaces or removes these variables in the text of an `EnvironmentFile`, and keeps all other lines. */
-function withVariables(text: string, variables: ReadonlyMap<string, string | undefined>): string {
-  const lines = text === '' ? [] : text.replace(/\n$/, '').split('\n')
-  const kept = lines.filter(line => !variables.has(line.split('=')[0]!.trim()))
-  const added = [...variables].flatMap(([name, value]) =>
-    value === undefined ? [] : `${name}="${value.replaceAll(/["\\`$]/g, '\\$&')}"`,
-  )
-  return [...kept, ...added].map(line => `${line}\n`).join('')
 }
 
 /** systemd understands the escapes of JSON, and expands `%` even inside quotes. */
