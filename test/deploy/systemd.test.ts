@@ -149,7 +149,8 @@ test('systemd - --systemd installs programs and a hub, and explains what it cann
     [`${up} --detach -- node echo.js`, 'cannot be used with'],
     [`${up} -- node echo.js`, 'needs root', 'app'],
     [`${init} --backups /mnt`, 'set CONCLAVE_HUB_BACKUPS in /etc/conclave-hub.env'],
-    ['conclave hub init --peers a,b,c --systemd', 'a single hub'],
+    ['conclave hub init --peers a,b,c --systemd', 'this machine matches none of the peers'],
+    ['conclave hub init --peers shop,b,c --systemd', 'three hubs need Java'],
   ]
   for (const [script, reason, user] of refusals)
     expect(await machine.try(script, user)).toEqual({
@@ -179,4 +180,35 @@ test('systemd - --systemd installs programs and a hub, and explains what it cann
   expect((await machine.try(init)).stderr).toMatch(
     /port 7100, but .* sets CONCLAVE_HUB_PORT=7200[^]*is ready/,
   )
+})
+
+test('systemd - --systemd works beside the unit of 0.7.0, and for a user without a usable home', async () => {
+  await using project = new Project()
+  await using machine = new SystemdMachine(project.beside('machine'))
+  await project.install(
+    '--global',
+    '--prefix',
+    machine.pathOf('/usr/local'),
+    await project.pack('--no-parts'),
+  )
+  const unit = readText('deploy/programs/conclave-program@.service')
+  machine.write({
+    '/etc/systemd/system/conclave-program@.service': unit.replace(/^StateDirectory.*\n/gm, ''),
+    '/srv/shop/ecosystem.config.js': appsOf('one'),
+    '/srv/shop/web.js': WEB,
+    '/srv/shop/worker.js': WORKER,
+    '/etc/conclave-shop.env': 'VERSION=one',
+  })
+  await machine.boot()
+  const users = ['useradd --system app', 'useradd -d /nonexistent app', 'useradd -d /srv app', 'groupadd app']
+  for (const [index, addUser] of users.entries()) {
+    await machine.run(addUser)
+    const program = index % 2 === 0 ? '-n 1 --listen 3000 --rollback -- node web.js' : 'ecosystem.config.js'
+    const said = await machine.run(`cd /srv/shop; conclave up --systemd --name shop ${program} 2>&1`)
+    expect(said).not.toContain('EACCES')
+    expect(await machine.run(ASK)).toBe('one\n')
+    await machine.run(
+      'systemctl stop conclave-program@shop; userdel app; rm -rf /home/app; test ! -e /nonexistent',
+    )
+  }
 })

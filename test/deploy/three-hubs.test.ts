@@ -1,36 +1,35 @@
 import { readFileSync, rmSync } from 'node:fs'
 import { eventually, type TestProcess } from '@conclave/testing'
 import { expect, test } from 'vitest'
-import { S3Server } from '../../bench/support/s3-server.ts'
 import { blockOf } from './support/guides.ts'
 import { HubSite, printed } from './support/hub-site.ts'
 import { MemoryCap } from './support/memory-cap.ts'
 
 const HUBS = ['hub1', 'hub2', 'hub3']
-const PROXY = 4
 const PATIENCE = { timeoutMs: 180_000, everyMs: 250 }
 const ASK_SERVER = `node -e 'const socket = net.connect(7014, "127.0.0.1"); socket.on("error", () => {}).pipe(process.stdout); socket.write("srvr")'`
 
 test(
   'three hubs - the guide leads to a cluster that survives each lost host, a replacement and a new secret',
-  { tags: ['root', 'apache-zookeeper', 'seaweedfs'], timeout: 900_000 },
+  { tags: ['root', 'apache-zookeeper'], timeout: 900_000 },
   async ({ onTestFailed, onTestFinished }) => {
     const caps = HUBS.map(hub => new MemoryCap(hub, 2 ** 31))
     for (const cap of caps) onTestFinished(() => cap[Symbol.asyncDispose]())
-    await using s3 = await S3Server.start()
     await using site = new HubSite([...HUBS, 'web', 'queue.internal'])
     onTestFailed(() => void process.stderr.write(site.logs))
-    await site.hosts.offer(PROXY, 9000, s3.socket)
-    const store = `'s3://conclave/shop?endpoint=http://queue:9000&allowHttp=true'`
-    const command = blockOf('high-availability', '--peers').replace('s3://bucket/shop', store)
-    const newSecret = () =>
-      site.run('web', `${blockOf('high-availability', 'openssl')}echo $CONCLAVE_HUB_SECRET`)
-    const [first, second] = [await newSecret(), await newSecret()]
+    const command = blockOf('high-availability', 'hub --data')
+    const made = await site.run('hub2', blockOf('high-availability', 'hub init --data'))
+    const {
+      CONCLAVE_CONNECT,
+      CONCLAVE_HUB_SECRET: first,
+      ...presets
+    } = Object.fromEntries([...made.matchAll(/^(\w+)=(.*)/gm)].map(match => match.slice(1)))
+    const second = await site.run('web', blockOf('high-availability', 'openssl'))
     const running = new Map<string, TestProcess>()
     const pidsOn = (hub: string) => site.hosts.processesOn(HUBS.indexOf(hub))
     const start = async (hub: string, secret = first) => {
       // A sandbox does not show its control group.
-      const env = { ...s3.env, HOME: '/', CONCLAVE_HUB_SECRET: secret, CONCLAVE_HUB_MEMORY: '2GB' }
+      const env = { ...presets, HOME: '/', CONCLAVE_HUB_SECRET: secret, CONCLAVE_HUB_MEMORY: '2GB' }
       const program = site.shell(hub, `echo begun; exec ${command}`, env)
       running.set(hub, program)
       await printed(program, 'begun')
@@ -52,7 +51,6 @@ test(
 
     await Promise.all(HUBS.map(hub => start(hub)))
     await printed(site.shell('queue', 'exec node /app/balancer.js'), 'ready')
-    const CONCLAVE_CONNECT = await site.run('hub2', blockOf('high-availability', 'secrets add'))
     const web = await site.startApplication('web', { CONCLAVE_CONNECT }, 'steady-application.js')
     // Each connection awaits each result in turn, so its progress shows that nothing is lost.
     const untilProgress = async () => {

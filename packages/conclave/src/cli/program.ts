@@ -175,7 +175,8 @@ function reportErrorsInOneLine(command: Command): void {
         sentenceOf(
           text
             .replace(/^error: /, '')
-            .replace(/conclave:\/\/[^\s']*|[^\s']*@[^\s']*[?&]key=[^\s']*/gi, withoutSecret),
+            .replace(/conclave:\/\/[^\s']*|[^\s']*@[^\s']*[?&]key=[^\s']*/gi, withoutSecret)
+            .replace(/conclave-join-[\w.-]+/g, 'conclave-join-…'),
         ),
       )
       const hint = /[.)]$/.test(sentence) ? '' : `: see '${fullNameOf(command)} --help'`

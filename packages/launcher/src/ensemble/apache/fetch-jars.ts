@@ -33,6 +33,11 @@ const MAVEN: Source = {
   },
 }
 
+/** Whether this machine has Maven, or names a mirror. @internal */
+export function canFetchJars(): boolean {
+  return Boolean(process.env[MIRROR_VARIABLE]) || isOnPath('mvn')
+}
+
 /** Puts the pinned jars into `lib` below `folder`, from the first source that has them. */
 export async function fetchJars(folder: string, { signal, tell }: Caller): Promise<void> {
   writeFileSync(join(folder, CHECKSUMS_FILE), pinnedChecksums())

@@ -1,7 +1,7 @@
 /** The release of Apache ZooKeeper that Conclave installs. @internal */
 export const ZOOKEEPER_VERSION = '3.9.6'
 
-/** The name of a folder with that release. */
+/** The name of a folder with that release. @internal */
 export const RELEASE_FOLDER = `zookeeper-${ZOOKEEPER_VERSION}`
 
 /** The name under which Apache publishes that release. @internal */

@@ -1,6 +1,7 @@
 import { Command } from 'commander'
 import { interruptSignal } from '../../interrupt.ts'
 import { hubInitCommand } from './init.ts'
+import { hubJoinCommand, hubTokenCommand } from './join.ts'
 import { hubKeyCommand } from './key.ts'
 import { ACCESS_VARIABLE, addHubOptions, KEY_VARIABLE, type HubValues } from './options.ts'
 import { hubRecoverCommand } from './recover.ts'
@@ -11,6 +12,8 @@ export function hubCommand(): Command {
   return addHubOptions(new Command('hub'))
     .description('run a hub, which stores a cluster and serves applications on one port, until Ctrl-C')
     .addCommand(hubInitCommand())
+    .addCommand(hubJoinCommand())
+    .addCommand(hubTokenCommand())
     .addCommand(hubSecretsCommand())
     .addCommand(hubKeyCommand())
     .addCommand(hubRecoverCommand())
@@ -19,7 +22,7 @@ export function hubCommand(): Command {
       `
 When first started in a terminal, the hub prints its connection URL. For containers, 'conclave hub init' generates
 ${KEY_VARIABLE} and ${ACCESS_VARIABLE} in advance.
-For high availability, run three hubs with --peers and the same CONCLAVE_HUB_SECRET.
+For high availability, install three hubs with 'conclave hub init --peers' and 'conclave hub join'.
 
 Example:
   $ conclave hub --data ./data --host 0.0.0.0 --backups /mnt/backups`,

@@ -1,9 +1,9 @@
 import { Command } from 'commander'
-import { DEFAULT_HUB_PORT, formatHubUrl } from '@conclave/client'
-import { hashOfToken, UsageError } from '@conclave/core'
-import { print } from '../../terminal/line-writer.ts'
-import { addVariables } from '../../input/add-variables.ts'
+import { DEFAULT_HUB_PORT } from '@conclave/client'
+import { messageOf, UsageError } from '@conclave/core'
+import { say, warn } from '../../terminal/output.ts'
 import { ACCESS_VARIABLE, KEY_VARIABLE, type HubValues } from './options.ts'
+import { dataFolderOf } from './with-access.ts'
 
 interface InitValues {
   readonly addTo?: string
@@ -20,51 +20,55 @@ export function hubInitCommand(): Command {
     )
     .addHelpText(
       'after',
-      '\nRequires --address or --peers. Existing hubs are not affected.\n\nExamples:\n  $ conclave hub init --address queue.internal:7000\n  $ conclave hub init --address 10.0.0.1:7000 --systemd',
+      `
+Requires --address or --peers. With --peers and --systemd, it prints a token for 'conclave hub join', and an existing
+hub on this machine keeps its data and credentials. Without --systemd, --peers lets the hub of --data create one
+cluster without a store.
+
+Examples:
+  $ conclave hub init --address queue.internal:7000
+  $ conclave hub init --peers host-1,host-2,host-3 --systemd`,
     )
     .action(init)
 }
 
 async function init({ addTo, systemd }: InitValues, command: Command): Promise<void> {
-  const { address, peers, data, store, port = DEFAULT_HUB_PORT } = command.optsWithGlobals<HubValues>()
-  const { parsePeers, PeerFolder } = await import('@conclave/hub/peers')
+  const values = command.optsWithGlobals<HubValues>()
+  const { address, peers, store, port = DEFAULT_HUB_PORT } = values
+  const { parsePeers, SECRET_VARIABLE } = await import('@conclave/hub/peers')
   const hubs = peers ? parsePeers(peers, port) : []
   const endpoints = address === undefined ? hubs : [address]
   if (endpoints.length === 0)
     throw new UsageError(
       'name the address at which applications will reach the hub, as in --address queue.internal:7000',
     )
-  const install = systemd && (await import('./install-hub.ts')).prepareHubUnit(command)
-  const hub = await import('@conclave/hub')
-  const privateKey = hub.newPrivateKey()
-  const app = { name: 'app', scope: 'work', secret: hub.newSecret() } as const
-  const operator = { name: 'operator', scope: 'operate', secret: hub.newSecret() } as const
-  const place = { endpoints, pins: [hub.pinOfKey(privateKey)] }
-  const presets = [app, operator].map(({ secret, ...grant }) => ({ ...grant, sha256: hashOfToken(secret) }))
-  const ofHub = [
-    `${KEY_VARIABLE}=${privateKey}`,
-    `${ACCESS_VARIABLE}=${hub.formatPresets(presets)}`,
-    ...(peers ? [`CONCLAVE_HUB_SECRET=${hub.newSecret()}`] : []),
-  ]
-  const lines = [
-    '# Only for the hub',
-    ...ofHub,
-    '# For applications',
-    `CONCLAVE_CONNECT=${forFile(formatHubUrl({ ...place, ...app }))}`,
-    '# Only for operators, after --connect',
-    `CONCLAVE_OPERATOR=${forFile(formatHubUrl({ ...place, ...operator }))}`,
-  ]
-  if (addTo !== undefined) addVariables(addTo, lines)
-  else for (const line of lines) await print(line)
-  const folder = peers && data && !store ? new PeerFolder(data) : undefined
-  if (folder?.data === 'none') await folder.setPermission(true)
-  await install?.(ofHub)
+  if (systemd && peers) return (await import('./install/init-peer.ts')).initPeer(command, addTo)
+  if (systemd) return (await import('./install/init-single.ts')).initSingle(command, addTo)
+
+  const { newSecret } = await import('@conclave/hub')
+  const { handOut, linesOf, newCredentials } = await import('./credentials.ts')
+  const { variables, urlLines } = newCredentials(endpoints)
+  const ofHub = peers ? { ...variables, [SECRET_VARIABLE]: newSecret() } : variables
+  await handOut(['# Only for the hub', ...linesOf(ofHub), ...urlLines], addTo)
+  // A failure is only a warning, because hubs that get a store later need no permission.
+  if (peers && !store)
+    await permitFounding(values).catch((error: unknown) =>
+      warn(`this hub has no permission to create a cluster without --store: ${messageOf(error)}`),
+    )
 }
 
-/**
- * Quotes a URL that a shell would cut at its `&`. Docker's `--env-file` keeps the quotes, and Conclave
- * removes them.
- */
-function forFile(url: string): string {
-  return url.includes('&') ? `'${url}'` : url
+/** Writes nothing on a machine that runs none of the hubs, such as the operator's laptop. */
+async function permitFounding(values: HubValues): Promise<void> {
+  const { data, peers, self, port = DEFAULT_HUB_PORT } = values
+  const { findSelf, parsePeers, PeerFolder } = await import('@conclave/hub/peers')
+  if (data === undefined && !(await findSelf(parsePeers(peers!, port), self).catch(() => undefined))) return
+  const dataDir = dataFolderOf(values)
+  const folder = new PeerFolder(dataDir)
+  if (folder.data === 'shared') return
+  await folder.setPermission(true)
+  say(
+    folder.data === 'none'
+      ? `The hub of ${dataDir} may create one cluster without a store.`
+      : `The hub of ${dataDir} may move its data to three hubs without a store. To keep its URLs valid, give all three its present ${KEY_VARIABLE} and ${ACCESS_VARIABLE} instead of the new values.`,
+  )
 }

@@ -7,6 +7,11 @@ import { checkName } from '../../input/znode-path.ts'
 
 export const KEY_VARIABLE = 'CONCLAVE_HUB_KEY'
 export const ACCESS_VARIABLE = 'CONCLAVE_HUB_ACCESS'
+export const PEERS_VARIABLE = 'CONCLAVE_HUB_PEERS'
+export const STORE_VARIABLE = 'CONCLAVE_STORE_URL'
+
+/** Environment variables of a hub. */
+export type Variables = Readonly<Record<string, string | undefined>>
 
 export interface HubValues {
   readonly data?: string
