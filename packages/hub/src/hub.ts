@@ -122,6 +122,7 @@ export class Hub {
     const listener = await openPort({ host, port }, nodeClock, {
       intake: this.#intake,
       isReady: () => this.#health.isReady,
+      lacksQuorum: () => this.#server?.hasQuorum === false,
       onTls: (socket, progress) => this.#tunnels.accept(socket, progress),
       onZooKeeperClient: remote =>
         this.#settings.logger.log(

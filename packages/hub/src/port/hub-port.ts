@@ -24,6 +24,7 @@ export interface ClientProgress {
 export interface PortOwner {
   readonly intake: Intake
   readonly isReady: () => boolean
+  readonly lacksQuorum?: () => boolean
   onTls(socket: Socket, progress: ClientProgress): void
   /** Called only for the first client that speaks ZooKeeper's protocol without a tunnel. */
   onZooKeeperClient?(remote: Endpoint): void
@@ -42,6 +43,8 @@ export async function openPort(endpoint: Endpoint, clock: Clock, owner: PortOwne
     // Some platforms probe only the root.
     if (request.url === '/') request.url = '/readyz'
     response.setHeader('Connection', 'close')
+    // A hub without a quorum admits nobody, so commands can learn the reason only here.
+    if (owner.lacksQuorum?.() === true) response.setHeader('Conclave-Quorum', 'missing')
     if (!answerProbe(owner, request, response)) response.writeHead(404).end()
   })
   const server = createServer({ noDelay: true }, socket => {

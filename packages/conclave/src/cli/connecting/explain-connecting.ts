@@ -1,7 +1,9 @@
+import { isHubUrl } from '@conclave/client'
 import { codeOf, formatEndpoint } from '@conclave/core'
 import { askServer, EmbeddedEngine, type Asked } from '@conclave/launcher'
 import type { ClientConfig } from '../../api/client-config.ts'
 import { resolveTarget } from '../../api/connect.ts'
+import { describeMissingQuorum } from './missing-quorum.ts'
 import { serversOf } from './servers-of.ts'
 import { explainWait } from './explain-wait.ts'
 
@@ -22,8 +24,14 @@ interface Obstacle {
  * Settles like the attempt to connect. If the attempt takes long because no server can open a session, tells the user
  * which servers these are, and why.
  */
-export function explainConnecting<T>({ connect, tls }: Servers, connecting: Promise<T>): Promise<T> {
+export async function explainConnecting<T>({ connect, tls }: Servers, connecting: Promise<T>): Promise<T> {
+  const askHubs = async (): Promise<string | undefined> => {
+    const target = resolveTarget(connect)
+    return isHubUrl(target) ? describeMissingQuorum(target) : undefined
+  }
   const findReason = async (): Promise<string | undefined> => {
+    const missingQuorum = await askHubs()
+    if (missingQuorum !== undefined) return missingQuorum
     const target = resolveTarget(connect)
     const servers =
       target instanceof EmbeddedEngine
@@ -31,8 +39,13 @@ export function explainConnecting<T>({ connect, tls }: Servers, connecting: Prom
         : await serversOf(target, tls, AbortSignal.timeout(ANSWER_TIMEOUT_MS))
     return describeObstacles(await Promise.all(servers.map(findObstacle)))
   }
-  // A server that starts, or that is slow for a moment, soon has another reason.
-  return explainWait(connecting, findReason, { isRepeated: true })
+  try {
+    // A server that starts, or that is slow for a moment, soon has another reason.
+    return await explainWait(connecting, findReason, { isRepeated: true })
+  } catch (error) {
+    const missingQuorum = codeOf(error) === 'CONNECTION_LOSS' ? await askHubs() : undefined
+    throw missingQuorum === undefined ? error : Object.assign(error as Error, { message: missingQuorum })
+  }
 }
 
 async function findObstacle(asked: Asked): Promise<Obstacle> {
