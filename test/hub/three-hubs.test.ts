@@ -1,13 +1,14 @@
 import { randomBytes } from 'node:crypto'
 import { readdirSync, readFileSync, truncateSync } from 'node:fs'
 import { closeSession, CREATOR_ALL_ACL } from '@conclave/client'
-import { ApacheZooKeeper, eventually } from '@conclave/testing'
+import { ApacheEnsemble, ApacheZooKeeper, eventually } from '@conclave/testing'
 import { Config, connectCluster, Lock, ZooKeeper } from 'conclave'
 import { describe, expect, onTestFailed, test } from 'vitest'
 import { S3Server } from '../../bench/support/s3-server.ts'
 import { CLIENT_PORT, HUBS, QUICK_JAVA, ThreeHubs } from '../../bench/support/three-hubs.ts'
 // oxlint-disable-next-line no-restricted-imports -- no package exports the password that anybody can compute
 import { apachePassword } from '../../packages/server/src/state/apache-password.ts'
+import { blockOf } from '../deploy/support/guides.ts'
 import { IS_FULL_SIZE } from '../docs/limits/support/scene.ts'
 import { conclave, start } from './support/command.ts'
 import { expectData, storeData, takeTokens } from './support/lasting-data.ts'
@@ -190,6 +191,48 @@ describe('three hubs', OPTIONS, () => {
     expect((await conclave(['hub', 'secrets', 'list', '--data', hubs.pathOf(1)])).stdout).toContain(
       'operator',
     )
+  })
+
+  test('hubs on an ensemble of five servers survive the loss of two machines, and name the quorum at the third', async () => {
+    await using ensemble = await ApacheEnsemble.start({ size: 5 })
+    await using hubs = threeHubs()
+    const flags = blockOf('high-availability', 'zk5')
+      .replace('conclave hub --data /data --host 0.0.0.0', '')
+      .replace('zk1,zk2,zk3,zk4,zk5', ensemble.connectString)
+      .replace('s3://bucket/shop', hubs.pathOf('store'))
+      .trim()
+      .split(' ')
+    for (const hub of HUBS) await single(hubs, hub, ...flags)
+    await using cluster = await connect(hubs.url)
+    const queue = cluster.queue('q')
+    const inputs = ['small', noise(MIB)]
+    const addAll = () => Promise.all(inputs.map(input => queue.add('echo', input)))
+    const tasks = await addAll()
+    await cluster.zk.create('/written', 'before')
+    const { leader } = await cluster.status()
+    const leadingHub = hubs.processes.findIndex(({ pid }) => pid === leader!.pid)
+    const leadingServer = await eventually(() => ensemble.quorumLeader(), PATIENCE)
+    const followers = ensemble.servers.filter(server => server !== leadingServer)
+
+    // A frozen process closes no connection, like a machine without power.
+    const lost = [leadingServer, followers[0]!]
+    for (const server of lost) server.process.signal('SIGSTOP')
+    for (const hub of [leadingHub, (leadingHub + 1) % 3]) hubs.processes[hub]!.signal('SIGSTOP')
+    tasks.push(...(await addAll()))
+    await queue.work({ echo: text => text })
+    expect(await Promise.all(tasks.map(task => task.result()))).toEqual([...inputs, ...inputs])
+    await eventually(
+      async () => (await cluster.status()).leader!.fencingToken > leader!.fencingToken,
+      PATIENCE,
+    )
+    await using reader = await ZooKeeper.connect(hubs.url)
+    expect(String((await reader.getData('/written')).data)).toBe('before')
+
+    await Promise.all([...lost, followers[1]!].map(server => server.kill()))
+    const status = () => conclave(['status'], { CONCLAVE_CONNECT: hubs.url })
+    await eventually(async () => (await status()).stderr.includes('the hubs have no quorum'), PATIENCE)
+    await followers[1]!.restart()
+    expect(await (await queue.add('echo', 'after')).result()).toBe('after')
   })
 })
 
