@@ -56,6 +56,7 @@ export async function lead(
       seatTimeoutMs: settings.workerTimeoutMs,
       leaseMs: settings.leaseMs,
       hasPeers: settings.ensemble !== undefined,
+      isPeer: server.isPeer,
       limits: server.limits,
       isMemoryShort: () => server.shortage === 'memory',
       memoryBytes: availableMemory(),

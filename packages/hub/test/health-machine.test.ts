@@ -352,3 +352,19 @@ test('health - a full memory or disk refuses new work, with the reason', () => {
   expect(whyFullUnder(FAULTS.fullDisk)).toBe("the hub's disk takes no writes, and may be full")
   expect(whyFullUnder(FAULTS.lowDisk)).toBeUndefined()
 })
+
+test('health - single or uncounted copies on one hub end the redundancy of all, and send nobody away', () => {
+  const faults: Faults[] = [{}, {}, { node: { copies: { whyUnknown: 'hub@a does not list its values' } } }]
+  const { pass, logs } = hubs(3, faults)
+  const answers = (seconds: number) => pass(seconds).map(({ state, view }) => `${state} ${view.survivesLoss}`)
+  expect(answers(5)).toEqual(Array(3).fill('serving false'))
+  expect(logs[2]).toEqual([])
+  expect(pass(15)[2]!.problems).toMatchObject([{ check: 'disk' }])
+  for (const singles of [9, 8]) {
+    faults[2] = { node: { copies: { singles } } }
+    expect(answers(20)).toEqual(Array(3).fill('serving false'))
+  }
+  expect(logs[2]!.filter(line => line.includes('only one copy'))).toHaveLength(1)
+  faults[2] = { node: { copies: { singles: 0 } } }
+  expect(answers(2)).toEqual(Array(3).fill('serving true'))
+})

@@ -28,6 +28,7 @@ import { rotateSecret } from '../base/secret/rotate-secret.ts'
 import { Schedules, type ScheduleDefinition } from '../schedules/schedules.ts'
 import { OwnHub } from '../operations/observe/own-hub.ts'
 import { readStatus, type ClusterStatus } from '../operations/observe/status.ts'
+import { PeerCopies } from '../storage/values/peer-copies.ts'
 import type { StoreSource } from '../storage/values/store-source.ts'
 import { StoredValues } from '../storage/values/stored-values.ts'
 import { commandOptions } from '../base/tasks/command-options.ts'
@@ -59,7 +60,9 @@ export class ConnectedCluster<Tasks> extends BaseCluster<Tasks> implements Clust
     const network = new ClusterNetwork({ zk, layout, platform, logger })
     const store = new ClusterStore({ ...options, zk })
     const storedValues = new StoredValues(zk, layout, store)
-    const source = { zk, layout, platform, logger, valueStore, network, store, storedValues, maxParsedBytes }
+    const peerCopies = store.isPeer ? new PeerCopies(store) : undefined
+    const values = { valueStore, storedValues, peerCopies, maxParsedBytes }
+    const source = { zk, layout, platform, logger, network, store, ...values }
     const queues = new QueueConnection(source)
     queues.spareLeader = spareLeader
     super(queues, workers)

@@ -92,6 +92,8 @@ export interface ResolvedConnection {
   readonly valueStore: ValueStore | undefined
   /** See `ValueSource`. */
   readonly maxParsedBytes?: number | undefined
+  /** See `HubServiceOptions`. */
+  readonly isPeer?: boolean | undefined
   readonly logger: Logger
   readonly platform: Platform
   readonly signal: AbortSignal | undefined

@@ -1,5 +1,5 @@
 import { MultiError, SessionExpiredError, type TransactionOp } from '@conclave/client'
-import { abortAfter, codeOf, ConclaveError, orAborted, uuid, type Platform } from '@conclave/core'
+import { abortAfter, codeOf, ConclaveError, orAborted, sleep, uuid, type Platform } from '@conclave/core'
 import { applyOnce } from '../base/znodes/apply-once.ts'
 import { newMark } from '../base/znodes/deletion.ts'
 import { joinLines, linesBytesOf } from '../base/znodes/segment.ts'
@@ -18,6 +18,7 @@ import { JobNotFoundError } from './result-reader.ts'
 
 /** How long a failed submission waits for the removal of what it wrote. */
 export const TIDY_UP_MS = 1_000
+const STORE_RETRY_DELAY_MS = 5_000
 
 export interface JobSpecification extends JobOptions {
   readonly task: string
@@ -91,6 +92,7 @@ export class JobUpload {
   async storeOnNodes(json: string | LargeInput, index: number): Promise<string> {
     // Nodes remove the values of jobs that do not exist.
     if (!this.#isCreated) await this.#begin()
+    const { platform, signal } = this.#context
     const values = new ValueClient(this.#context)
     const input = typeof json === 'string' ? new LargeInput(json.length, () => chunksOf(json)) : json
     const stamp = Buffer.from(stampOf(this.submittedAtMs))
@@ -99,15 +101,20 @@ export class JobUpload {
       yield stamp
     }
     const copy = async (): Promise<ValueReference> => {
-      const reference = await values.copy(this.jobId, chunks, { copies: 2 })
+      const reference = await values.replicate(this.jobId, chunks, signal)
       if (reference === undefined)
         throw new JobInputError(index, `has ${input.bytes} characters as JSON, and ${values.whyNoCopy()}`)
       await values.tryToProtect(this.jobId, reference, chunks())
       return reference
     }
-    return encodeReference(
-      await input.inTurn(() => values.keep(this.jobId, chunks, copy, this.#context.signal)),
-    )
+    for (; ; await sleep(platform.clock, STORE_RETRY_DELAY_MS, signal)) {
+      try {
+        return encodeReference(await input.inTurn(() => values.keep(this.jobId, chunks, copy, signal)))
+      } catch (error) {
+        // The job of a `map` keeps waiting for a second hub, because an error would cost its workflow an attempt.
+        if (codeOf(error) !== 'STORE_UNAVAILABLE' || this.#specification.parentId === undefined) throw error
+      }
+    }
   }
 
   async writeSegment(lines: readonly string[]): Promise<void> {

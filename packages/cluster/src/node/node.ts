@@ -163,6 +163,7 @@ export class PeerMembership<Tasks> implements Membership<Tasks> {
       valueStore: this.#options.valueStore,
       store,
       storedValues,
+      peerCopies: this.cluster.source.peerCopies,
       self: () => ({ nodeId, ...this.endpoint }),
       unusedOwners: owners => this.cluster!.unusedOwners(owners),
     })

@@ -32,6 +32,7 @@ export async function startService(join: JoinOptions, options: HubServiceOptions
     {
       ...resolved,
       leaseMs,
+      isPeer: options.isPeer,
       maxParsedBytes: options.memoryBytes && PARSED_SHARE * options.memoryBytes,
       seatTimeoutMs: options.seatTimeoutMs,
       maxSilenceMs: hasPeers === true ? MAX_SILENCE_MS : undefined,

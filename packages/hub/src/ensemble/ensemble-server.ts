@@ -78,6 +78,10 @@ export class EnsembleServer implements HubServer {
     return this.#fullness === 'roomy' ? undefined : 'memory'
   }
 
+  get isPeer(): boolean {
+    return this.#ensemble.peers !== undefined
+  }
+
   get hasQuorum(): boolean {
     return this.#watch?.hasQuorum === true
   }

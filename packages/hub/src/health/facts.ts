@@ -16,6 +16,8 @@ export interface HealthReport {
   readonly problems: readonly ToldProblem[]
   /** The node id of the leader, while the missing link to that leader is a problem. */
   readonly lostLeader?: string | undefined
+  /** Whether this hub has not confirmed that each large value has two copies, or a store. */
+  readonly doubtsCopies?: boolean | undefined
 }
 
 /** Another hub, as of the last question to it. */

@@ -75,6 +75,7 @@ export class HealthMachine {
         about,
       })),
       lostLeader: problems.find(each => each.lostLeader !== undefined)?.lostLeader,
+      doubtsCopies: facts.node?.copies && facts.node.copies.singles !== 0,
     }
     const view = viewOf(facts, report)
     const lines = facts.phase === 'stopping' ? [] : this.#linesOf(problems, state, view)
@@ -125,10 +126,10 @@ export class HealthMachine {
 }
 
 /**
- * Removes the ids from a cause. The errors of a store name the object of each probe, which has a random name.
+ * Removes what changes in a cause while its problem lasts: a leading count, and the random name of a store's probe.
  */
 function withoutIds(cause: string): string {
-  return cause.replace(/[\da-f-]{32,}/g, '')
+  return cause.replace(/^\d+|[\da-f-]{32,}/g, '')
 }
 
 /** Finds a hub on which applications are better off. */

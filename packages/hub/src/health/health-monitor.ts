@@ -70,8 +70,8 @@ export class HealthMonitor {
     const { health, lines, resigns } = this.#machine.step(facts, this.#nowMs)
     this.#last = { urgent: urgentOf(sources), health }
     for (const { level, message, fields } of lines) this.#logger.log(level, message, fields)
-    const { state, harm, problems, lostLeader } = health
-    if (peers !== undefined) peers.report = { state, harm, problems, lostLeader }
+    const { state, harm, problems, lostLeader, doubtsCopies } = health
+    if (peers !== undefined) peers.report = { state, harm, problems, lostLeader, doubtsCopies }
     if (service === undefined) return health
     if (resigns) service.resign()
     service.trouble = health.whyFull

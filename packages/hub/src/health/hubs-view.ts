@@ -17,6 +17,7 @@ export function viewOf({ name, kind, peers, node }: Facts, own: HealthReport): H
     members.every(
       ({ state, problems }) => ['serving', 'unknown'].includes(state) && !problems.some(each => each.isRisk),
     ) && unheard.every(({ nodeId }) => node?.candidates.includes(nodeId))
+  const hasAllCopies = ![own, ...peers.map(({ report }) => report)].some(report => report?.doubtsCopies)
   return {
     members: members
       .map(member => ({
@@ -24,6 +25,6 @@ export function viewOf({ name, kind, peers, node }: Facts, own: HealthReport): H
         problems: member.problems.map(({ check, cause, remedy }) => ({ check, cause, remedy })),
       }))
       .sort((a, b) => (a.name < b.name ? -1 : 1)),
-    ...(kind !== 'guest' && { survivesLoss: peers.length === 2 && areAllFit }),
+    ...(kind !== 'guest' && { survivesLoss: peers.length === 2 && areAllFit && hasAllCopies }),
   }
 }

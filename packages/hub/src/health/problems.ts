@@ -23,10 +23,16 @@ export const MAX_SKEW_MS = 60_000
  */
 const CLOCK_RISK_MS = 12 * 3_600_000
 const LINK_REMEDY = 'open that port between all hubs, and check the network between the two machines'
+const SHARE_STORE = 'give all hubs the same --store: a bucket, or one folder that all of them mount'
+const FOREIGN_STORE_REMEDIES: Readonly<Record<Facts['kind'], string>> = {
+  single: "bring the store back, or choose another with 'conclave store set'",
+  peer: `${SHARE_STORE}; or run 'conclave store off' to use none, as after a migration from one hub`,
+  guest: SHARE_STORE,
+}
 
 /** Lists the problems of a hub. Causes come before their consequences. */
 export function problemsOf(facts: Facts): Problem[] {
-  const checks = [identity, clock, disk, memory, quorumPort, quorum, store, leader, peers]
+  const checks = [identity, clock, disk, memory, quorumPort, quorum, store, leader, peers, copies]
   return checks.flatMap(find => find(facts) ?? [])
 }
 
@@ -164,10 +170,31 @@ function store({ node, kind }: Facts): Problem | undefined {
   return {
     ...common,
     cause: `the hub does not see the cluster's store, so it cannot lead: ${reason}`,
-    remedy:
-      kind === 'single'
-        ? "bring the store back, or choose another with 'conclave store set'"
-        : 'give all hubs the same --store: a bucket, or one folder that all of them mount',
+    remedy: FOREIGN_STORE_REMEDIES[kind],
+  }
+}
+
+function copies({ node, hasQuorum, peers: others }: Facts): Problem | undefined {
+  const { singles = 0, whyUnknown } = node?.copies ?? {}
+  const common = { check: 'disk', harm: Harm.none, isRisk: true } as const
+  if (singles > 0)
+    return {
+      ...common,
+      key: 'single copies',
+      cause: `${singles} large ${singles === 1 ? 'value has' : 'values have'} only one copy`,
+      remedy:
+        'stop no hub until the hubs have made second copies; if the number does not fall, check their disks',
+      graceMs: 0,
+    }
+  // A hub that is out of service is a problem already.
+  if (whyUnknown === undefined || !hasQuorum || others.some(({ report }) => report?.state !== 'serving'))
+    return undefined
+  return {
+    ...common,
+    key: 'unknown copies',
+    cause: `the hub cannot tell whether each large value has two copies: ${whyUnknown}`,
+    remedy: 'check the disks of all hubs, and read their logs',
+    graceMs: 15_000,
   }
 }
 

@@ -10,6 +10,7 @@ export interface HubServer {
   readonly client: Pick<JoinOptions, 'connect' | 'platform' | 'tls' | 'sessionTimeoutMs'>
   readonly node?: Pick<JoinOptions, 'nodeId' | 'host' | 'advertisedHost' | 'port'>
   readonly limits?: HubServiceOptions['limits']
+  readonly isPeer?: HubServiceOptions['isPeer']
   /** Why the hub takes no new work. It must still admit its operators and workers, who can end the shortage. */
   readonly shortage: 'disk' | 'memory' | undefined
   /** Whether a majority of the servers takes writes. */

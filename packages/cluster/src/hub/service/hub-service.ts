@@ -51,6 +51,8 @@ export interface HubServiceOptions {
   readonly isMemoryShort?: (() => boolean) | undefined
   /** Whether other hubs can take over. */
   readonly hasPeers?: boolean | undefined
+  /** Whether this is one of three hubs that run their own servers. See `PeerCopies`. */
+  readonly isPeer?: boolean | undefined
   /** The most that all queues hold outside the store, and the largest value. Default: the limits of any cluster. */
   readonly limits?: (() => { readonly queueBytes: number; readonly valueBytes: number }) | undefined
 }

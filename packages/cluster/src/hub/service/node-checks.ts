@@ -4,6 +4,7 @@ import { Candidates } from '../../base/members/candidates.ts'
 import type { NodeAddress } from '../../queues/model/leader-address.ts'
 import type { ClusterStore } from '../../storage/store/cluster-store.ts'
 import { probeStore } from '../../storage/store/store-probe.ts'
+import type { CopyCount, PeerCopies } from '../../storage/values/peer-copies.ts'
 import { HUB_NODE_ID, type ClusterZnodes } from '../../base/znodes/layout.ts'
 
 const TICK_MS = 1_000
@@ -29,6 +30,8 @@ export interface HubNodeFacts {
     | undefined
   /** `isForeign`: this node sees another store than the cluster's, and refuses to lead. */
   readonly storeFailure: { readonly reason: string; readonly isForeign: boolean } | undefined
+  /** Present on each of three hubs that run their own servers. */
+  readonly copies?: CopyCount | undefined
   /** The ids of the nodes in the election. */
   readonly candidates: readonly string[]
   /** The other hubs in the election, without the leader. */
@@ -43,6 +46,7 @@ export interface HubNodeFacts {
 export interface NodeChecksOptions extends ClusterZnodes, ProbeContext {
   readonly nodeId: string
   readonly store: ClusterStore
+  readonly peerCopies?: PeerCopies | undefined
   readonly hasPeers: boolean
   readonly leader: () => NodeAddress | undefined
 }
@@ -82,6 +86,7 @@ export class NodeChecks {
       },
       storeFailure:
         reason === undefined ? undefined : { reason, isForeign: store.meter.refusal !== undefined },
+      copies: this.#options.peerCopies?.count,
       candidates: this.#line.map(each => each.nodeId),
       spares: this.#spares.filter(each => each.nodeId !== leader?.nodeId),
     }

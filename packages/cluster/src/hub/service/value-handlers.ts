@@ -34,7 +34,7 @@ export function valueHandlers(
         throw isDiskFull(error) ? new StoreUnavailableError("the hub's disk is full") : error
       })
       const onDisk = async (): Promise<ValueReference> => {
-        const reference = await client.copy(owner, file.read, { copies: 2 })
+        const reference = await client.replicate(owner, file.read, signal)
         if (reference === undefined)
           throw new StoreUnavailableError(`the hub's disk may be full, and ${client.whyNoCopy()}`)
         return reference

@@ -158,7 +158,7 @@ export async function restoreValues(
     const chunks = async function* (): AsyncGenerator<Uint8Array> {
       for (const extent of extents) yield await backup.read(extent)
     }
-    const reference = await untilAnswered(zk, () => client.copy(jobId, chunks, { copies: 2 }), signal)
+    const reference = await untilAnswered(zk, () => client.replicate(jobId, chunks, signal), signal)
     const key = reference ?? (await local.write(jobId, chunks()))
     if (reference === undefined) localValues++
     if ((reference?.places.length ?? 1) === 1 && isQueuedOwner(jobId))

@@ -135,7 +135,7 @@ export class LargeInputs {
     const chunks = (): Iterable<Uint8Array> => chunksOf(text)
     const client = new ValueClient(this.#source)
     const copy = async (signal: AbortSignal): Promise<ValueReference> => {
-      const reference = await client.copy(owner, chunks, { copies: 2 })
+      const reference = await client.replicate(owner, chunks, signal)
       if (reference === undefined) throw refusal(client.whyNoCopy())
       if (reference.places.length === 1)
         await this.#copyToServers(client.serverCopies, () =>

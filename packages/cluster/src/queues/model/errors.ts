@@ -2,6 +2,8 @@ import { ConclaveError } from '@conclave/core'
 import { summaryOf, type TaskError } from '../../base/tasks/task-error.ts'
 import { refusalKindOf } from './limits.ts'
 
+export { StoreUnavailableError } from '../../storage/store/store-errors.ts'
+
 /** The link broke during a request, and the next leader has found its work done. It cannot tell who has done it. @internal */
 export function answerLost(doubt: string): ConclaveError {
   return new ConclaveError(`the answer was lost with a leader or a connection, so it is unknown ${doubt}`, {
@@ -108,17 +110,6 @@ export class NoQueueLeaderError extends ConclaveError {
       code: 'NO_QUEUE_LEADER',
       retryable: true,
     })
-  }
-}
-
-/** The request needs the cluster's store, which has not answered the leader in time. Nothing is lost. */
-export class StoreUnavailableError extends ConclaveError {
-  override readonly name = 'StoreUnavailableError'
-  /** What the leader has seen of the store. */
-  readonly reason: string
-  constructor(reason: string) {
-    super(`the cluster's store does not answer: ${reason}`, { code: 'STORE_UNAVAILABLE', retryable: true })
-    this.reason = reason
   }
 }
 

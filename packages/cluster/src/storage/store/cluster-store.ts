@@ -45,6 +45,8 @@ export interface ClusterStoreOptions extends ClusterZnodes {
   readonly openS3?: OpenS3 | undefined
   /** The default store in the data folder of the embedded server. */
   readonly storeFolder?: string | undefined
+  /** Whether this process is one of three hubs that run their own servers. */
+  readonly isPeer?: boolean | undefined
   /** Deletes unused objects at once. Simulations need this, because a kept object would hide a wrong delete. */
   readonly deletesAtOnce?: boolean | undefined
 }
@@ -59,6 +61,7 @@ export class ClusterStore {
   readonly meter: StoreMeter
   readonly clock: Clock
   readonly deletesAtOnce: boolean
+  readonly isPeer: boolean
   /** The default store, if this process uses the embedded server. */
   readonly defaultUrl: string | undefined
   readonly #options: ClusterStoreOptions
@@ -73,6 +76,7 @@ export class ClusterStore {
     this.meter = new StoreMeter(options.platform.clock)
     this.clock = options.platform.clock
     this.deletesAtOnce = options.deletesAtOnce === true
+    this.isPeer = options.isPeer === true
     this.defaultUrl = options.storeFolder
     setMaxListeners(0, this.#closing.signal)
   }

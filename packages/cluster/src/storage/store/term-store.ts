@@ -118,8 +118,15 @@ export class TermStore implements TermObjects, Duty {
   get obstacle(): string | undefined {
     if (this.#anyTrouble !== undefined) return `the store does not answer: ${this.#anyTrouble}`
     if (this.#setting?.place === undefined || this.isClosing)
-      return "the cluster has no store: see 'conclave store set'"
+      return `the cluster has no store: ${this.#howToAddStore}`
     return this.#hasOldNode === true ? 'the store stays unused until all nodes are upgraded' : undefined
+  }
+
+  get #howToAddStore(): string {
+    if (this.#options.store?.isPeer !== true) return "see 'conclave store set'"
+    return this.#setting === undefined
+      ? "start the hubs with --store URL, or run 'conclave store set URL'"
+      : "run 'conclave store set URL', because --store has no effect after 'conclave store off'"
   }
 
   /** Resolves when `isOpen` and `isClosing` are up to date. It asks only ZooKeeper. */

@@ -4,6 +4,8 @@ export type CopiesEvent =
   | { readonly type: 'woke' }
   /** A node has joined, left or been drained. */
   | { readonly type: 'changed' }
+  /** These values have lost a copy, although their nodes may have stayed. */
+  | { readonly type: 'doubted'; readonly values: readonly string[] }
   /** The names of the values on this host, and the ids of nodes on other hosts, one for each host. */
   | { readonly type: 'listed'; readonly values: readonly string[]; readonly nodeIds: readonly string[] }
   /** The values or the nodes could not be listed. */
@@ -64,6 +66,9 @@ export class CopiesMachine implements Machine<CopiesEvent, CopiesEffect> {
         this.wakeAtMs = undefined
         this.#hasChanged = false
         return [{ type: 'list' }]
+      case 'doubted':
+        for (const value of event.values) this.#copies.delete(value)
+        return this.step({ type: 'changed', nowMs })
       case 'changed':
         this.#hasChanged = true
         if (this.wakeAtMs !== undefined) this.wakeAtMs = Math.min(this.wakeAtMs, nowMs + SETTLE_MS)

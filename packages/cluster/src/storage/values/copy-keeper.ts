@@ -59,6 +59,11 @@ export class CopyKeeper {
     this.#runner.step({ type: 'woke' })
   }
 
+  /** Checks the copies of these values again. */
+  doubt(values: readonly string[]): void {
+    this.#runner.step({ type: 'doubted', values })
+  }
+
   close(): void {
     this.#isClosed = true
     this.#runner.close()
@@ -98,12 +103,15 @@ export class CopyKeeper {
       files.names())
     const values = names.filter(name => !foreign.has(name))
     if (values.length === 0) return NOTHING
-    const { host, nodeId } = self()
+    const { nodeId } = self()
+    const disk = client.diskOf(self())
     const nodes = (await client.nodes()).toSorted((a, b) => (a.place.nodeId < b.place.nodeId ? 1 : -1))
     // The nodes of a host share its values. The node with the lowest id maintains the values.
-    if (nodes.some(({ place }) => place.host === host && place.nodeId < nodeId)) return NOTHING
-    const firstNodes = new Map(nodes.filter(node => !node.isDrained).map(node => [node.place.host, node]))
-    firstNodes.delete(host)
+    if (nodes.some(({ place }) => client.diskOf(place) === disk && place.nodeId < nodeId)) return NOTHING
+    const firstNodes = new Map(
+      nodes.filter(node => !node.isDrained).map(node => [client.diskOf(node.place), node]),
+    )
+    firstNodes.delete(disk)
     this.#others = new Map([...firstNodes.values()].map(({ membership, place }) => [membership, place]))
     return { type: 'listed', values, nodeIds: [...this.#others.keys()] }
   }

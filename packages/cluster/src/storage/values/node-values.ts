@@ -6,6 +6,7 @@ import { probeStore } from '../store/store-probe.ts'
 import { StoreMeter } from '../store/store-meter.ts'
 import type { SweptValues } from '../store/value-sweep.ts'
 import { within } from '../../base/znodes/within.ts'
+import { CopyCensus } from './copy-census.ts'
 import { CopyKeeper, type CopyKeeperOptions } from './copy-keeper.ts'
 import { FolderMarks } from './folder-marks.ts'
 import { handOver } from './hand-over.ts'
@@ -89,12 +90,27 @@ export class NodeValues implements SweptValues {
   }
 
   async takeBack(owner: string, value: AsyncIterable<Uint8Array>): Promise<void> {
-    await this.#shareOnDisks(owner, await this.#files.write(owner, value))
+    const { places } = await this.#shareOnDisks(owner, await this.#files.write(owner, value))
+    if (this.#options.peerCopies !== undefined && places.length < 2)
+      throw new Error('a large value stays in the store until a second hub can keep it')
   }
 
   /** Begins to remove the values of old jobs, and to replace lost copies. */
   start(): void {
+    const { zk, layout, peerCopies } = this.#options
     this.#keeper.start()
+    if (peerCopies === undefined) return
+    const census = new CopyCensus({
+      zk,
+      layout,
+      peerCopies,
+      client: this.#client,
+      unusedOwners: owners => this.unusedOwners(owners),
+      readTail: value => this.#files.readTail(value),
+      onSingles: names => this.#keeper.doubt(names),
+    })
+    // It ends only with this node.
+    census.run(this.#closing.signal).catch(() => {})
   }
 
   /**
@@ -186,7 +202,7 @@ export class NodeValues implements SweptValues {
         throw new Error('no node can keep the large value, and this worker has no port')
       return copies
     }
-    const copy = await this.#client.copy(jobId, chunks, { copies: 1, except: [self.host] })
+    const copy = await this.#client.copy(jobId, chunks, { copies: 1, except: [self] })
     if (this.#options.valueStore !== undefined) return { ...key, places: [] }
     return { ...key, places: [self, ...(copy?.places ?? [])] }
   }

@@ -6,13 +6,14 @@ import type { StoreLocation } from '../store/store-setting.ts'
 import type { ClusterNetwork } from '../../base/secret/cluster-network.ts'
 import type { ClusterLayout, ClusterZnodes } from '../../base/znodes/layout.ts'
 import { Patience, REPLACEMENT_MS } from './patience.ts'
+import { PEER_COUNT, type PeerCopies } from './peer-copies.ts'
 import { isQueuedOwner } from './queued-owner.ts'
 import { MAX_SERVER_COPY_BYTES, ServerCopies } from './server-copies.ts'
 import { concat, hashOf, type Chunks, type StoredValue, type StoredValues } from './stored-values.ts'
 import { storeKeyOf } from './value-files.ts'
-import { ValueLink } from './value-link.ts'
+import { listValues, ValueLink } from './value-link.ts'
 import { findingOf, type StoreFinding, type ValueReply } from './value-messages.ts'
-import { listNodes, type ValueNode } from './value-nodes.ts'
+import { listHubs, listNodes, type ValueNode } from './value-nodes.ts'
 import type { ValueKey, ValueHolder, ValueReference } from './value-reference.ts'
 import { decodeValue } from '../../base/tasks/value-encoding.ts'
 import type { ValueStore } from './value-store.ts'
@@ -52,6 +53,8 @@ export interface ValueSource extends ClusterZnodes {
   /** If set, values go to this store instead of the cluster's store or other hosts. */
   readonly valueStore?: ValueStore | undefined
   readonly storedValues?: StoredValues | undefined
+  /** Present on each of three hubs that run their own servers. */
+  readonly peerCopies?: PeerCopies | undefined
   /** Whether the process only passes values on. `read` then streams values from the store, and does not buffer them. */
   readonly isRelay?: boolean | undefined
   /** `parse` refuses larger values. Only a hub has such a limit. */
@@ -60,7 +63,7 @@ export interface ValueSource extends ClusterZnodes {
 
 interface CopyOptions {
   readonly copies: number
-  readonly except?: readonly string[]
+  readonly except?: readonly ValueHolder[] | undefined
   /** The store has the value, so the nodes need not put it there. */
   readonly isStored?: boolean
 }
@@ -75,6 +78,7 @@ export class ValueClient {
   readonly #network: ClusterNetwork
   readonly #store: ValueStore | undefined
   readonly #storedValues: StoredValues | undefined
+  readonly #peerCopies: PeerCopies | undefined
   readonly #isRelay: boolean
   readonly #maxParsedBytes: number
   readonly #patience: Patience
@@ -83,7 +87,16 @@ export class ValueClient {
 
   /** `awayMs` is how long reads wait for a host that has left the cluster. */
   constructor(
-    { zk, layout, network, valueStore, storedValues, isRelay, maxParsedBytes = Infinity }: ValueSource,
+    {
+      zk,
+      layout,
+      network,
+      valueStore,
+      storedValues,
+      peerCopies,
+      isRelay,
+      maxParsedBytes = Infinity,
+    }: ValueSource,
     awayMs = REPLACEMENT_MS,
   ) {
     this.#patience = new Patience(awayMs)
@@ -93,6 +106,7 @@ export class ValueClient {
     this.#network = network
     this.#store = valueStore
     this.#storedValues = storedValues
+    this.#peerCopies = peerCopies
     this.#maxParsedBytes = maxParsedBytes
     this.#isRelay = isRelay === true
   }
@@ -109,6 +123,7 @@ export class ValueClient {
   /**
    * Yields the bytes of a value. If a node dies meanwhile, continues with another one. Throws `ValueLostError` if no host has the
    * value, or if a host that has it is away for too long. Waits for as long as the cluster's store is down, unless `onStoreDown` throws.
+   * Storeless hubs wait in the same way for an absent hub.
    */
   async *read(
     jobId: string,
@@ -128,6 +143,7 @@ export class ValueClient {
       const first = reference.places.length === 0 ? await askStore() : undefined
       if (first?.parts !== undefined) return yield* after(offset, first.parts)
       const hostsWithout = new Set<string>()
+      const nodesWithout = new Set<string>()
       const answers = new Set<ValueReply['type']>()
       for await (const place of this.#placesOf(reference)) {
         try {
@@ -137,6 +153,7 @@ export class ValueClient {
             const { reply, lines } = await link.request({ type: 'read', jobId, hash: reference.hash, offset })
             const chunk = Buffer.from(lines[0] ?? '', 'base64')
             answers.add(reply.type)
+            if (reply.type === 'missing') nodesWithout.add(place.nodeId)
             if (reply.type !== 'chunk' || chunk.length === 0) break
             offset += chunk.length
             yield chunk
@@ -153,8 +170,9 @@ export class ValueClient {
       const { parts, problem, trouble } = first ?? (await askStore())
       if (parts !== undefined) return yield* after(offset, parts)
       // If a node says that the store lacks the value, believe it: this process may never reach the store.
-      if (trouble !== undefined && (answers.has('storeDown') || !answers.has('missing'))) {
-        onStoreDown?.(trouble)
+      const isStoreDown = trouble !== undefined && (answers.has('storeDown') || !answers.has('missing'))
+      if (isStoreDown || (nodesWithout.size < PEER_COUNT && (await this.#peerCopies?.isStoreless(signal)))) {
+        onStoreDown?.(trouble ?? 'a large value may be on a hub that is down, or that cannot read it')
         await sleep(clock, LOOK_AGAIN_MS, signal)
         continue
       }
@@ -190,6 +208,35 @@ export class ValueClient {
   }
 
   /**
+   * Copies a new value to two hosts, or to as many as accept it. Storeless hubs wait for the second copy, and
+   * then throw `StoreUnavailableError`.
+   */
+  async replicate(jobId: string, chunks: Chunks, signal?: AbortSignal): Promise<ValueReference | undefined> {
+    const rule = this.#peerCopies
+    let reference = await this.copy(jobId, chunks, { copies: 2 })
+    while (reference?.places.length !== 2 && (await rule?.isStoreless(signal))) {
+      const { places = [] } = reference ?? {}
+      await rule!.awaitRetry(this.#whyNoSecondCopy(places), signal)
+      const more = await this.copy(jobId, chunks, { copies: 2 - places.length, except: places })
+      if (more !== undefined) reference = { ...more, places: [...places, ...more.places] }
+    }
+    rule?.onReplicated()
+    return reference
+  }
+
+  #whyNoSecondCopy([holder]: readonly ValueHolder[]): string {
+    const others = this.#nodes!.map(({ place }) => place).filter(({ nodeId }) => nodeId !== holder?.nodeId)
+    const causes = others.map(place => `${place.nodeId}: ${this.#failures.get(labelOf(place)) ?? 'refused'}`)
+    if (this.#nodes!.length < PEER_COUNT) causes.push('a hub is down')
+    return `${holder === undefined ? 'none' : `only ${holder.nodeId}`} can (${causes.join('; ')})`
+  }
+
+  /** Identifies a node's folder of values. The nodes of a host share a folder, but each of three hubs has its own. */
+  diskOf({ nodeId, host }: ValueHolder): string {
+    return this.#peerCopies === undefined ? host : nodeId
+  }
+
+  /**
    * Writes a value to the `valueStore`. Without one, copies the value to up to `copies` hosts that are not in `except`.
    * Returns a reference to the copies, or `undefined` if no node has accepted a copy.
    */
@@ -200,15 +247,17 @@ export class ValueClient {
   ): Promise<ValueReference | undefined> {
     if (this.#store !== undefined) return putValue(this.#store, jobId, chunks())
     const { random } = this.#zk.platform
-    const hosts = new Set(except)
+    const disks = new Set(except.map(place => this.diskOf(place)))
     let reference: ValueReference | undefined
     const nodes = shuffle(random, [...(await this.nodes())])
     // A copy on a drained node is better than none.
     for (const { place } of nodes.toSorted((a, b) => Number(a.isDrained) - Number(b.isDrained))) {
-      const key = hosts.has(place.host) ? undefined : await this.write(place, jobId, chunks(), isStored)
+      const key = disks.has(this.diskOf(place))
+        ? undefined
+        : await this.write(place, jobId, chunks(), isStored)
       if (key === undefined) continue
       reference = { ...key, places: [...(reference?.places ?? []), place] }
-      hosts.add(place.host)
+      disks.add(this.diskOf(place))
       if (reference.places.length === copies) break
     }
     return reference
@@ -267,6 +316,11 @@ export class ValueClient {
     })
   }
 
+  /** Returns the names of a node's values, or `undefined` if the node does not list them. */
+  list(place: ValueHolder): Promise<readonly string[] | undefined> {
+    return this.#visit(place, listValues)
+  }
+
   /** Asks a node to hand over its values. Returns `undefined` if the node cannot be reached. */
   requestHandOver(place: ValueHolder): Promise<ValueReply | undefined> {
     return this.#visit(place, async link => (await link.request({ type: 'handOver' })).reply)
@@ -279,9 +333,9 @@ export class ValueClient {
     )
   }
 
-  /** Returns all nodes of the cluster. */
+  /** Returns all nodes of the cluster that may keep values. */
   async nodes(): Promise<readonly ValueNode[]> {
-    this.#nodes = await listNodes(this.#zk, this.#layout)
+    this.#nodes = await (this.#peerCopies === undefined ? listNodes : listHubs)(this.#zk, this.#layout)
     return this.#nodes
   }
 
@@ -314,8 +368,9 @@ export class ValueClient {
   }
 
   #noteFailure(place: ValueHolder, reason: string): void {
+    this.#failures.delete(labelOf(place))
     if (this.#failures.size >= MAX_NAMED_NODES) this.#failures.delete(this.#failures.keys().next().value!)
-    this.#failures.set(`${place.nodeId} at ${formatEndpoint(place)}`, reason)
+    this.#failures.set(labelOf(place), reason)
   }
 
   async #open(place: ValueHolder): Promise<ValueLink> {
@@ -332,6 +387,10 @@ async function* after(offset: number, parts: ReturnType<Chunks>): AsyncGenerator
     if (left < part.length) yield part.subarray(left)
     left = Math.max(0, left - part.length)
   }
+}
+
+function labelOf(place: ValueHolder): string {
+  return `${place.nodeId} at ${formatEndpoint(place)}`
 }
 
 function isAmong({ nodeId, host, port }: ValueHolder, places: readonly ValueHolder[]): boolean {

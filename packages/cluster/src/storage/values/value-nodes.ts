@@ -1,11 +1,12 @@
 import { NoNodeError, type ZooKeeper } from '@conclave/client'
 import { NewerFormatError } from '@conclave/core'
-import { ServiceRegistry } from '@conclave/discovery'
+import { ServiceRegistry, type ServiceInstance } from '@conclave/discovery'
 import { currentLeader } from '../../base/members/observe-leader.ts'
 import { isWorkerPayload } from '../../base/members/worker-payload.ts'
 import { decodeSettings } from '../../base/znodes/fleet-records.ts'
 import { ignoring } from '../../base/znodes/ignoring.ts'
-import { WORKERS_SERVICE, type ClusterLayout } from '../../base/znodes/layout.ts'
+import { HUB_NODE_ID, WORKERS_SERVICE, type ClusterLayout } from '../../base/znodes/layout.ts'
+import { untilAnswered } from '../../base/znodes/until-answered.ts'
 import type { ValueHolder } from './value-reference.ts'
 
 /** A node that can keep large values. */
@@ -25,6 +26,27 @@ export async function listNodes(zk: ZooKeeper, layout: ClusterLayout): Promise<r
     new ServiceRegistry(zk, layout.root).list(WORKERS_SERVICE),
     readDrained(zk, layout),
   ])
+  return withLeader(zk, layout, workers, drained)
+}
+
+/**
+ * Returns the nodes of three hubs, without reading the records of their workers, which keep no values. A drain
+ * moves only tasks and replicas, so no hub counts as drained.
+ */
+export function listHubs(zk: ZooKeeper, layout: ClusterLayout): Promise<readonly ValueNode[]> {
+  const registry = new ServiceRegistry(zk, layout.root)
+  return untilAnswered(zk, async () => {
+    const ids = (await registry.instanceIds(WORKERS_SERVICE)).filter(id => id.startsWith(`${HUB_NODE_ID}@`))
+    return withLeader(zk, layout, await registry.list(WORKERS_SERVICE, ids), [])
+  })
+}
+
+async function withLeader(
+  zk: ZooKeeper,
+  layout: ClusterLayout,
+  workers: readonly ServiceInstance[],
+  drained: readonly string[],
+): Promise<readonly ValueNode[]> {
   // Read the leader after the workers. A new leader leaves the workers, so the other order could miss it in both lists.
   const leader = await currentLeader(zk, layout)
   const nodeOf = (place: ValueHolder, since: number | bigint, machines: readonly string[]): ValueNode => {

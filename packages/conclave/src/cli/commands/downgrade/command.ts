@@ -1,6 +1,7 @@
 import type { Cluster } from '@conclave/cluster'
 import { ConclaveError, sleep, UsageError } from '@conclave/core'
 import { Argument, Command } from 'commander'
+import { arePeers } from '../../connecting/are-peers.ts'
 import { LiveNodes } from '../../connecting/live-nodes.ts'
 import { withCluster, type ClusterValues } from '../../connecting/with-cluster.ts'
 import { addConnectionOptions } from '../../input/connection-options.ts'
@@ -52,6 +53,7 @@ async function downgrade(
       await announceDowngrade(cluster.zk, name, { isAnnounced: false, signal })
       return say(`Cluster ${name} expects no node of an earlier release.`)
     }
+    await refuseStorelessHubs(cluster, release!, signal)
     const isBefore = (other: string): boolean => RELEASES.indexOf(release!) > RELEASES.indexOf(other)
     // 0.7.0 and 0.8.0 read everything that this release writes.
     if (isBefore('0.7.0')) await refuseNamedTargets(cluster, release!)
@@ -92,6 +94,17 @@ async function refuseNamedTargets(cluster: Cluster, release: string): Promise<vo
   if (scaled !== undefined)
     throw blocked(
       `the program '${scaled.name}' has a target; run 'conclave scale --name ${scaled.name} --reset'`,
+      release,
+    )
+}
+
+async function refuseStorelessHubs(cluster: Cluster, release: string, signal: AbortSignal): Promise<void> {
+  // 0.3.0 has neither hubs nor a store, so `refuseStore` demands the opposite.
+  if (release === '0.3.0' || !arePeers((await cluster.status()).hubs)) return
+  const { state } = await cluster.store.get({ signal })
+  if (state === 'none' || state === 'closing')
+    throw blocked(
+      "its three hubs need a store first; run 'conclave store set URL', and give each hub that URL as --store",
       release,
     )
 }

@@ -163,7 +163,7 @@ function describe(status: LiveStatus, isLeaderReached: boolean): Shown {
     ]),
     ...describeQueues(status.queues),
     ...describeStore(status.store),
-    ...describeSingleCopies(status.singleCopies),
+    ...describeSingleCopies(status.singleCopies, status.hubs),
     ...describeDamage(status),
     ...(status.versionProblems ?? []).map(problem => paint(problem, 'bad')),
   ]

@@ -1,4 +1,5 @@
-import type { Cluster, SingleCopies } from '@conclave/cluster'
+import type { Cluster, HubsHealth, SingleCopies } from '@conclave/cluster'
+import { arePeers } from '../../connecting/are-peers.ts'
 import type { LiveNodes } from '../../connecting/live-nodes.ts'
 import { count } from '../../terminal/output.ts'
 import { paint, shown, type Shown } from '../../terminal/shown.ts'
@@ -9,14 +10,22 @@ export async function singleCopiesOf(
   live: LiveNodes,
 ): Promise<readonly SingleCopies[] | undefined> {
   if (live.silent.length > 0 || live.reports.some(({ store }) => store !== undefined)) return undefined
+  // Three hubs count for themselves, and leave out values that are in flight or unused.
+  if (live.status.hubs?.survivesLoss === true) return undefined
   const { findSingleCopies } = await import('@conclave/cluster')
   const found = await findSingleCopies(zk, live.status.cluster)
   return found?.length === 0 ? undefined : found
 }
 
-export function describeSingleCopies(hosts: readonly SingleCopies[] = []): readonly (Shown | string)[] {
+export function describeSingleCopies(
+  hosts: readonly SingleCopies[] = [],
+  hubs?: HubsHealth,
+): readonly (Shown | string)[] {
   if (hosts.length === 0) return []
-  const advice = "some large values have only one copy; add a host, or a store with 'conclave store set'"
+  const remedy = arePeers(hubs)
+    ? 'the hubs are making second copies'
+    : "add a host, or a store with 'conclave store set'"
+  const advice = `some large values have only one copy; ${remedy}`
   return [shown`values   ${paint(advice, 'warning')}`, ...hosts.map(describeHost)]
 }
 
