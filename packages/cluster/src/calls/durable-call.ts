@@ -86,7 +86,7 @@ export class DurableCalls {
   #add({ task, input, attempts, timeoutMs }: CallRequest, trace: string | undefined): Promise<TaskId> {
     const what = {
       kind: kindOf(CALLS_QUEUE, task, { attempts }),
-      placing: trace === undefined ? undefined : { trace },
+      placing: { trace, callTimeoutMs: timeoutMs < MAX_TIMER_MS ? timeoutMs : undefined },
     }
     const waitMs = Math.min(timeoutMs + this.#connection.waitMs, MAX_TIMER_MS)
     const { openAdds, clock } = this.#connection

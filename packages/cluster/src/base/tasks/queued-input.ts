@@ -30,6 +30,8 @@ export interface QueuedExtras {
   readonly wasUnrecoverable?: true | undefined
   /** The time from the assignment to the task's deadline. Leaders before 0.7.0 do not send it. */
   readonly expiresInMs?: number | undefined
+  /** How much longer the caller of a durable call waits. Absent with a caller or a leader before 0.9.0. */
+  readonly callTimeoutMs?: number | undefined
 }
 
 /** The line that a leader sends for a task of a queue. */

@@ -36,6 +36,8 @@ export interface TaskPlacing {
   /** Leaders before 0.6.0 would ignore these two, so they must never get them. */
   readonly expiresInMs?: number | undefined
   readonly expiresAtMs?: number | undefined
+  /** How long the caller of a durable call waits. The task does not expire then. Leaders before 0.9.0 ignore it. */
+  readonly callTimeoutMs?: number | undefined
   /** The option `id`. Leaders of 0.3.0 would ignore it, so they must never get it. */
   readonly ownId?: string | undefined
   /** The W3C `traceparent` of the add. */

@@ -80,7 +80,15 @@ const KIND = record(
 )
 const PLACING = record(
   {},
-  { ...placing, atMs: startTime, expiresAtMs: time, ownId: OWN_ID.isValid, trace: text, inputOwner: text },
+  {
+    ...placing,
+    atMs: startTime,
+    expiresAtMs: time,
+    callTimeoutMs: time,
+    ownId: OWN_ID.isValid,
+    trace: text,
+    inputOwner: text,
+  },
 )
 const SETTINGS = Object.entries(fieldsOf(SETTING_RULES)).map(
   ([name, shape]) => [name, either(among(null), shape)] as const,

@@ -13,7 +13,7 @@ import { MAX_HUB_VALUE_BYTES } from './value-handlers.ts'
 
 /** The largest inline input has room for its options. */
 const MAX_FRAME_BYTES = 1.25 * BATCH_BYTES
-const RULES = { ...QUEUED_TASK_RULES, id: OWN_ID }
+const RULES = { ...QUEUED_TASK_RULES, id: OWN_ID, callTimeoutMs: QUEUED_TASK_RULES.timeoutMs }
 
 /**
  * Repeats the checks of `queue.add`, and throws if one fails. The leader relies on them: it writes a frame into the log of all queues as it is.

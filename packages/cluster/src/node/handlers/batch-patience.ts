@@ -2,8 +2,8 @@
 
 /** A task starts this long before its deadline, because timers fire late in a busy process. */
 const START_MARGIN_MS = 1_000
-/** The timeout to assume when the worker receives none: for durable calls, and for callers before 0.8.0. */
-const ASSUMED_CALL_TIMEOUT_MS = 3_000
+/** The least time that a call keeps for its own batch, unless its timeout is shorter. */
+const CALL_RESERVE_MS = 15_000
 
 /** Returns how long a task can wait for a turn. It must only start before its deadline. */
 export function taskPatienceMs(expiresInMs: number): number {
@@ -11,9 +11,9 @@ export function taskPatienceMs(expiresInMs: number): number {
 }
 
 /**
- * Returns how long a call can wait for a turn. It keeps nine tenths of its timeout, because it must also finish in time, and
- * earlier batches do not predict how long its own will take.
+ * Returns how long a call can wait for a turn. It must also finish in time, so it keeps at least half of its timeout: its
+ * own batch may take as long as the running batch. A call with an unknown timeout never forces an overlap.
  */
-export function callPatienceMs(timeoutMs: number | undefined): number {
-  return (timeoutMs ?? ASSUMED_CALL_TIMEOUT_MS) / 10
+export function callPatienceMs(timeoutMs: number = Infinity): number {
+  return Math.max(timeoutMs / 10, Math.min(timeoutMs / 2, timeoutMs - CALL_RESERVE_MS))
 }

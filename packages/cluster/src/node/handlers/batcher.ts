@@ -14,7 +14,6 @@ import {
   currentStepTries,
   runOutsideTasks,
 } from '../../run/thread/current-attempt.ts'
-import { CALLS_QUEUE } from '../../queues/model/calls-queue.ts'
 import { callPatienceMs, taskPatienceMs } from './batch-patience.ts'
 import { giveBack, runBatch, type BatchFunction, type Member } from './batch-run.ts'
 
@@ -124,8 +123,8 @@ export class Batcher {
 
   #limitPatience(waiter: Waiter, leftMs: number): void {
     const { group, attempt } = waiter
-    const isCall = group.key === CALLS || attempt?.spec.queue === CALLS_QUEUE
-    const patienceMs = isCall ? callPatienceMs(attempt?.spec.callTimeoutMs) : taskPatienceMs(leftMs)
+    const callTimeoutMs = attempt?.spec.callTimeoutMs ?? attempt?.extras?.callTimeoutMs
+    const patienceMs = Math.min(callPatienceMs(callTimeoutMs), taskPatienceMs(leftMs))
     if (patienceMs >= MAX_TIMER_MS) return
     waiter.patience = this.#clock.setTimer(patienceMs, () => {
       group.urgent.add(waiter)

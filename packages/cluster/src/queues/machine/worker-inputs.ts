@@ -34,6 +34,8 @@ export function inputsOf(state: AdmissionState, tickets: readonly Ticket[]): Wor
       tasks.details[row] ?? {}
     const inlineBytes = parentId === undefined ? undefined : inlineBytesForChild(state, row, parentId)
     const deadlineMs = tasks.deadlineOf(row)
+    // A caller that has died leaves its task behind. Once its time is over, that task is no longer urgent.
+    const callTimeoutMs = Math.ceil((tasks.details[row]?.callEndsAtMs ?? -Infinity) - state.ports.now())
     const wasDead =
       history?.notes.some(note => note.type === 'action' && note.action === 'retry') || undefined
     const lastError = wasDead && lastErrorOf(history!.notes, 'attempt')
@@ -56,6 +58,7 @@ export function inputsOf(state: AdmissionState, tickets: readonly Ticket[]): Wor
       wasDead,
       wasUnrecoverable: (lastError !== undefined && isUnrecoverable(lastError)) || undefined,
       expiresInMs: deadlineMs === Infinity ? undefined : Math.ceil(deadlineMs - state.ports.now()),
+      callTimeoutMs: callTimeoutMs > 0 ? callTimeoutMs : undefined,
     }
     return encodeQueuedInput({ taskId, input, extras })
   })

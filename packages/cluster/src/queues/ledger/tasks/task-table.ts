@@ -30,6 +30,8 @@ export interface Details extends OwnPeriods {
   hasFixedStart?: true | undefined
   /** No attempt begins from this time on. It goes when the task fails for good, or begins its first step. */
   deadlineAtMs?: number | undefined
+  /** When the caller of a durable call gives up. */
+  callEndsAtMs?: number | undefined
   /** Only between the records `expire` and `end`. */
   hasExpired?: true | undefined
   key?: string | undefined

@@ -145,6 +145,7 @@ export function addTask(state: AdmissionState, task: NewTask): void {
     const details: Details = { key, dedupKey, dedupUntilMs, debounceKey, trace, inputOwner, parentId }
     if (ownId !== undefined) details.ownId = ownId
     if (placing?.maxLosses !== undefined) details.maxLosses = placing.maxLosses
+    if (placing?.callTimeoutMs !== undefined) details.callEndsAtMs = Math.floor(atMs + placing.callTimeoutMs)
     if (placing?.retentionMs !== undefined) details.retentionMs = placing.retentionMs
     if (placing?.deadLetterMs !== undefined) details.deadLetterMs = placing.deadLetterMs
     if (parentId !== undefined && state.tasks.details[state.tasks.rowOf(parentId)]?.isAfterFailure)
