@@ -100,8 +100,8 @@ const COMMANDS: Readonly<Record<string, readonly (() => Command)[]>> = {
   [HELP_GROUP]: [schemaCommand, completionCommand],
 }
 
-/** These commands find an agent from other folders, too. `true`: the command is useless on servers without an agent. */
-const NEEDS_AGENT: Readonly<Record<string, boolean>> = {
+/** These commands find an agent from other folders, too. `true`: the command changes a program, so it is useless on servers without an agent. */
+const CHANGES_PROGRAM: Readonly<Record<string, boolean>> = {
   status: false,
   top: false,
   dashboard: false,
@@ -139,9 +139,9 @@ export function makeProgram(): Command {
     for (const make of commands) program.addCommand(make().helpGroup(group))
   }
   for (const command of program.commands) {
-    const needsAgent = NEEDS_AGENT[command.name()]
-    if (needsAgent !== undefined)
-      command.hook('preAction', (_, running) => followLocalAgent(running, needsAgent))
+    const changesProgram = CHANGES_PROGRAM[command.name()]
+    if (changesProgram !== undefined)
+      command.hook('preAction', (_, running) => followLocalAgent(running, changesProgram))
   }
   addDeprecatedFlags(program)
   program.addCommand(completeCommand(), { hidden: true })

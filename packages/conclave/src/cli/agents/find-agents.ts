@@ -1,5 +1,6 @@
+import { homedir } from 'node:os'
 import { isHubUrl } from '@conclave/client'
-import { ConclaveError, forShell, UsageError } from '@conclave/core'
+import { ConclaveError, forShell, realPathOf, UsageError } from '@conclave/core'
 import { defaultDataFolder, EmbeddedEngine } from '@conclave/launcher'
 import type { Command } from 'commander'
 import { connectionOf, type ConnectionValues } from '../input/connection-options.ts'
@@ -7,7 +8,7 @@ import { describeProgramUnits } from '../systemd/program-units.ts'
 import { say } from '../terminal/output.ts'
 import { describeEntry, readEntries, type AgentEntry } from './agent-entries.ts'
 import { ask, verified } from './control-client.ts'
-import { agentsOfFolder, matchAgents, runs } from './match-agents.ts'
+import { agentsOfFolder, isInReach, matchAgents, runs } from './match-agents.ts'
 import { areSameServers, serversNameOf } from './servers-name.ts'
 
 export interface AgentValues extends ConnectionValues {
@@ -17,9 +18,9 @@ export interface AgentValues extends ConnectionValues {
 
 /**
  * Points a command without a connect setting to the servers of a matching agent. It does so only if the project's own embedded
- * server does not run or lacks the cluster, or with `needsAgent` if that cluster has no agent.
+ * server does not run or lacks the cluster, or with `changesProgram` if that cluster has no agent.
  */
-export async function followLocalAgent(command: Command, needsAgent: boolean): Promise<void> {
+export async function followLocalAgent(command: Command, changesProgram: boolean): Promise<void> {
   const values = command.optsWithGlobals<AgentValues>()
   const entries = readEntries()
   if (entries.length === 0 || connectionOf(values).connect !== undefined) return
@@ -30,11 +31,18 @@ export async function followLocalAgent(command: Command, needsAgent: boolean): P
   if (
     matches.length === 0 ||
     matches.some(isDefault) ||
-    (await canAnswer(engine, values.cluster, needsAgent))
+    (await canAnswer(engine, values.cluster, changesProgram))
   )
     return
-  const [entry, ...others] = await verified(matches)
-  if (entry === undefined) return
+  const running = await verified(matches)
+  const [entry, ...others] = running.filter(
+    each => !changesProgram || values.name !== undefined || isInReach(each, process.cwd(), realHome()),
+  )
+  if (entry === undefined) {
+    for (const each of running)
+      say(`The agent of ${describeEntry(each)} belongs to another folder, so this command leaves it alone.`)
+    return
+  }
   if (others.some(other => !isSameCluster(entry, other))) throw ambiguous([entry, ...others])
   if (isHubUrl(entry.servers))
     throw new UsageError(
@@ -111,6 +119,15 @@ export async function showFailure(
 
 export function noAgent(sentence: string): ConclaveError {
   return new ConclaveError(sentence, { code: 'NO_AGENT' })
+}
+
+/** Returns `undefined` for a user without a home folder. */
+function realHome(): string | undefined {
+  try {
+    return realPathOf(homedir())
+  } catch {
+    return undefined
+  }
 }
 
 function inCluster(entries: readonly AgentEntry[], command: Command): readonly AgentEntry[] {

@@ -65,6 +65,24 @@ export function matchAgents(
   )
 }
 
+/** Whether a command in `cwd` may change the agent's program without naming it. `home` is a real path. */
+export function isInReach(entry: AgentEntry, cwd: string, home: string | undefined): boolean {
+  const project = projectOf(cwd)
+  const contains = (outer: string, inner: string | undefined): boolean =>
+    inner !== undefined && pathBelow(outer, inner) !== undefined
+  return (
+    cwd === home ||
+    // A link such as `current` may lead out of the folder that contains it.
+    entry.folders.some(folder => contains(cwd, realPathOf(dirname(folder)))) ||
+    foldersOf(entry).some(
+      folder =>
+        contains(cwd, folder) ||
+        (contains(folder, cwd) && !contains(folder, home)) ||
+        (project !== undefined && projectOf(folder) === project),
+    )
+  )
+}
+
 /** Returns the agents that run one of these programs for the same cluster. After a link has moved, one folder has two embedded servers. */
 export function rivalsOf(
   self: AgentEntry,
