@@ -1,7 +1,30 @@
+import { inspect } from 'node:util'
 import { silentLogger, type LogFields, type Logger } from '../logger.ts'
+
+const SECRET_NAME =
+  /(?:password|passwd|pwd|secret|token|signature|credential|authorization|(?:api|access|private)[-_]?key)s?/i
+const SECRET_SETTING = new RegExp(
+  String.raw`(${SECRET_NAME.source}["']?\s*[=:]\s*)(?:"[^"]*"|'[^']*'|(?:Basic |Bearer )?[^\s&;,]+)`,
+  'gi',
+)
 
 /** Warns even if the program has no logger. @internal */
 export function warnAloud(logger: Logger, message: string, fields?: LogFields): void {
-  if (logger === silentLogger) process.emitWarning(message, 'ConclaveWarning')
+  if (logger === silentLogger) process.emitWarning(message + describeFields(fields), 'ConclaveWarning')
   else logger.log('warn', message, fields)
+}
+
+function describeFields(fields: LogFields = {}): string {
+  const parts = Object.entries(fields)
+    .filter(([, value]) => value !== undefined)
+    .map(([name, value]) => `${name} ${SECRET_NAME.test(name) ? '***' : redact(value)}`)
+  return parts.length === 0 ? '' : ` [${parts.join(', ')}]`
+}
+
+/** Hides credentials, because a field may quote an error of the user's code, such as a database driver's. */
+function redact(value: unknown): string {
+  return (typeof value === 'string' ? value : inspect(value))
+    .replace(/\s+/g, ' ')
+    .replace(/:\/\/\S*@/g, '://***@')
+    .replace(SECRET_SETTING, '$1***')
 }
