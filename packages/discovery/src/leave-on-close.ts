@@ -58,7 +58,10 @@ export function leaveOnClose(
     )
   }
   const shutdown = shutdownOf(zk)
-  if (server !== undefined) sessionsOf(server)
+  if (server !== undefined) {
+    sessionsOf(server)
+    shutdown.requests.followServer(server)
+  }
   return shutdown.add('leave', async () => {
     const hasTaskPort = await serveRunningTasks(zk, server, listed())
     if (server !== undefined) shutdown.add('finish', () => finishRequests(zk, server, hasTaskPort))

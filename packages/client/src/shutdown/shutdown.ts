@@ -10,6 +10,7 @@ import {
   type LogFields,
   type Logger,
 } from '@conclave/core'
+import { OpenRequests } from './open-requests.ts'
 
 /**
  * - `leave`: instances leave their registries, the leaders of services resign, and callers get the time to notice it.
@@ -44,6 +45,7 @@ export class Shutdown {
   runningTasks: Promise<void> | undefined
   /** The signals of the functions that hold a lease. Whatever waits with such a signal ends at the hand-over. */
   readonly leaseSignals: WeakSet<AbortSignal> = new WeakSet()
+  readonly requests: OpenRequests = new OpenRequests()
   /** Ends the connection's endless streams after a grace period. The returned function cancels this. */
   limitStreams: (() => () => void) | undefined
   readonly #actions = new Map<Action, Step>()

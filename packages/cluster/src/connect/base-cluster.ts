@@ -21,7 +21,7 @@ import type { Job } from '../jobs/job.ts'
 import { checkInputs, checkJobId, isJobId, type SubmittedJob } from '../jobs/job-submission.ts'
 import { TaskNotFoundError } from '../queues/model/errors.ts'
 import { ConnectedQueue } from '../queues/client/connected-queue.ts'
-import type { QueueConnection } from '../queues/client/queue-connection.ts'
+import type { QueueConnection, StreamReader } from '../queues/client/queue-connection.ts'
 import type {
   DefinedQueue,
   Inferred,
@@ -85,7 +85,7 @@ export abstract class BaseCluster<Tasks> {
     const connection = {
       zk: cluster.zk,
       close: (isForced?: boolean) => cluster.close(isForced),
-      endStreams: (spared?: WeakSet<AbortSignal>) => cluster.#queues.endStreams(spared),
+      endStreams: (isSpared?: (reader: StreamReader) => boolean) => cluster.#queues.endStreams(isSpared),
     }
     cluster.#shutdown = new ConnectionShutdown(connection, options)
   }

@@ -7,6 +7,7 @@
 
 import { checkDuration, exitOnSignal, shutdownOf, type ZooKeeper } from '@conclave/client'
 import { deferred, messageOf, sleep, UsageError, type Timer } from '@conclave/core'
+import type { StreamReader } from '../queues/client/queue-connection.ts'
 import { CLOSE_TIMEOUT_MS } from './options.ts'
 
 /** How a connection shuts down. */
@@ -33,6 +34,9 @@ const DEADLINE_MARGIN_MS = 15_000
 /** Endless streams end this long after the servers have stopped listening, because an open request may be reading one. */
 const STREAM_GRACE_MS = 1_000
 
+/** An unanswered request loses its stream this long before the drain timeout, so that it can still answer. */
+const ANSWER_MARGIN_MS = 250
+
 /** Throws `UsageError`. */
 export function checkShutdownOptions({
   closeOnSignal = false,
@@ -47,7 +51,7 @@ export function checkShutdownOptions({
 
 interface Connection {
   readonly zk: ZooKeeper
-  endStreams(spared?: WeakSet<AbortSignal>): void
+  endStreams(isSpared?: (reader: StreamReader) => boolean): void
   close(isForced?: boolean): Promise<void>
 }
 
@@ -58,6 +62,7 @@ export class ConnectionShutdown {
   readonly #steps: ReturnType<typeof shutdownOf>
   readonly #tasksFinished = deferred()
   #finished: Promise<void> | undefined
+  #startedAtMs: number | undefined
 
   constructor(connection: Connection, options: ShutdownOptions) {
     this.#connection = connection
@@ -67,11 +72,18 @@ export class ConnectionShutdown {
     if (options.closeOnSignal === undefined || options.closeOnSignal === false) return
     this.#steps.warnsAloud = true
     const forget = exitOnSignal(() => this.#closeWithinDeadline())
-    connection.zk.on('state', ({ state }) => state === 'closed' && forget())
+    // The program's own function may wait for the requests of a server that it has not registered.
+    const unfollow = options.closeOnSignal === true ? undefined : this.#steps.requests.followAllServers()
+    connection.zk.on('state', ({ state }) => {
+      if (state !== 'closed') return
+      forget()
+      unfollow?.()
+    })
   }
 
   /** Starts steps 1 and 2. Returns `false` if no recipe needs them. */
   start(): boolean {
+    this.#startedAtMs ??= this.#steps.settings.clock.nowMs()
     if (this.#steps.isNeedless) return false
     if (this.#finished === undefined) this.#steps.runningTasks = this.#tasksFinished.promise
     void this.#steps.runThrough('finish')
@@ -98,21 +110,35 @@ export class ConnectionShutdown {
 
   /** Ends the streams repeatedly, because a loop may start late. The grace period starts after the last task. */
   #limitStreams(): () => void {
-    const { settings, leaseSignals } = this.#steps
+    const { clock, drainTimeoutMs } = this.#steps.settings
+    const answerAtMs = (this.#startedAtMs ?? clock.nowMs()) + drainTimeoutMs - ANSWER_MARGIN_MS
     let timer: Timer | undefined
     let isCancelled = false
-    const schedule = (): void => {
+    const schedule = (delayMs: number): void => {
       if (isCancelled) return
-      timer = settings.clock.setTimer(STREAM_GRACE_MS, () => {
-        this.#connection.endStreams(leaseSignals)
-        schedule()
+      timer = clock.setTimer(delayMs, () => {
+        const leftMs = answerAtMs - clock.nowMs()
+        this.#endStreams(leftMs > 0 ? this.#steps.requests.oldestUnanswered : undefined)
+        schedule(leftMs > 0 ? Math.min(leftMs, STREAM_GRACE_MS) : STREAM_GRACE_MS)
       })
     }
-    void this.#tasksFinished.promise.then(schedule)
+    void this.#tasksFinished.promise.then(() => schedule(STREAM_GRACE_MS))
     return () => {
       isCancelled = true
       timer?.cancel()
     }
+  }
+
+  /**
+   * Spares the loops that an unanswered request may depend on. While a leader resigns, the loops that are older than the
+   * request still end, because the request may be waiting for the next leader.
+   */
+  #endStreams(unanswered: number | undefined): void {
+    const steps = this.#steps
+    this.#connection.endStreams(({ signal, latestRequest }) => {
+      if (signal !== undefined && steps.leaseSignals.has(signal)) return true
+      return unanswered !== undefined && (steps.hasBegun('finish') || latestRequest >= unanswered)
+    })
   }
 
   async #runOwnFunction(): Promise<void> {

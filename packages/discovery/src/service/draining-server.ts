@@ -25,6 +25,7 @@ export class DrainingServer implements TaskServer {
       )
     const adapter = adapters.get(server) ?? new DrainingServer(zk, server)
     adapters.set(server, adapter)
+    shutdownOf(zk).requests.followServer(server)
     return adapter
   }
 

@@ -78,6 +78,13 @@ export interface AnswerWatch {
   isLost?: boolean
 }
 
+/** A loop over an endless stream. */
+export interface StreamReader {
+  readonly signal: AbortSignal | undefined
+  /** The number of the latest HTTP request when the loop started. No later request can have started it. */
+  readonly latestRequest: number
+}
+
 /** One process's connection to all queues of a cluster. It connects at its first use. */
 export class QueueConnection {
   readonly source: RoutedSource
@@ -85,8 +92,8 @@ export class QueueConnection {
   readonly waitMs: number
   readonly clock: Clock
   readonly openAdds: OpenAdds = new OpenAdds()
-  /** The endless streams that somebody reads, each with the signal that its reader has passed. */
-  readonly streams: Map<AbortController, AbortSignal | undefined> = new Map()
+  /** The endless streams that somebody reads. */
+  readonly streams: Map<AbortController, StreamReader> = new Map()
   spareLeader: LeaderOnDemand | undefined
   readonly #lifecycle = new Lifecycle('the connection to the cluster')
   readonly #closing = new AbortController()
@@ -247,9 +254,8 @@ export class QueueConnection {
   }
 
   /** Ends the loops over `events` and `failures`. Everything else keeps working, and so do later streams. */
-  endStreams(spared?: WeakSet<AbortSignal>): void {
-    for (const [stream, signal] of this.streams)
-      if (signal === undefined || spared?.has(signal) !== true) stream.abort()
+  endStreams(isSpared?: (reader: StreamReader) => boolean): void {
+    for (const [stream, reader] of this.streams) if (isSpared?.(reader) !== true) stream.abort()
   }
 
   /** Lets the adds that are on their way arrive, and ends all waits. With a `failure`, they all end with it at once. */

@@ -1,3 +1,4 @@
+import { shutdownOf } from '@conclave/client'
 import { AsyncQueue, ClosedError } from '@conclave/core'
 import { checkByRules, FLAG } from '../../base/tasks/option-rules.ts'
 import type { TaskError } from '../../base/tasks/task-error.ts'
@@ -58,7 +59,10 @@ function follow(
   first.catch(() => {})
 
   async function* read(): AsyncGenerator<Event, void, undefined> {
-    connection.streams.set(ended, outer)
+    connection.streams.set(ended, {
+      signal: outer,
+      latestRequest: shutdownOf(connection.source.zk).requests.latest,
+    })
     try {
       for (let answer = await first; ;) {
         if (answer.hasMissed) yield { type: 'missed' }
