@@ -145,7 +145,7 @@ export class Replicas {
     const { logger, files, stablePort, onChange } = this.#options
     switch (effect.type) {
       case 'route':
-        return stablePort()?.route(effect.endpoints)
+        return stablePort()?.route(effect.endpoints, effect.standby)
       case 'closePort':
         return void this.#closePort()
       case 'openPort':
@@ -204,7 +204,7 @@ export class Replicas {
       case 'handOver':
         return process.publish({ type: 'handOver', election: effect.election, to: effect.to })
       case 'drain':
-        process.endWatch()
+        if (replica.ending !== undefined) process.endWatch()
         return void this.#drain(replica, effect.port)
       case 'askToEnd':
         return process.askToEnd(effect.graceMs)

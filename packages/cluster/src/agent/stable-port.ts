@@ -25,8 +25,8 @@ export interface StablePortOptions {
 
 /** The agent's view of its proxy. @internal */
 export interface StablePort {
-  /** Sends new requests only to these replicas. */
-  route(replicas: readonly Endpoint[]): void
+  /** Sends new requests only to these replicas. `standby` gets a retry that none of them can take. */
+  route(replicas: readonly Endpoint[], standby?: Endpoint): void
   /** Resolves when the replica on this port has no open request. Take the replica out of the routes first. */
   drain(port: number): Promise<void>
   /**

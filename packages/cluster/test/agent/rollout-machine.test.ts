@@ -236,7 +236,7 @@ test('restart - restarts take turns, and each can be cancelled', () => {
 })
 
 /** The successor 2 has passed its first trial beside the leader 1. */
-function atLeaderTrial(candidates: readonly number[]): Script {
+function atLeaderTrial(candidates: readonly number[], isDrained: boolean = true): Script {
   const script = Script.with(1)
   script.lead(1)
   script.wait(10_000)
@@ -245,20 +245,55 @@ function atLeaderTrial(candidates: readonly number[]): Script {
   script.bringUp(2)
   script.take()
   script.wait(2_000)
+  if (candidates.length === 2 && isDrained) {
+    script.take()
+    script.tell(1, { type: 'drained' })
+  }
   return script
 }
+
+test('leader trial - waits for open requests only until the drain timeout, and only once', () => {
+  const script = atLeaderTrial([1, 2], false)
+  script.wait(34_999)
+  expect(script.take()).toEqual(['drain 1'])
+  script.wait(1)
+  script.lead(2)
+  script.wait(2_000)
+  script.tell(1, { type: 'drained' })
+  expect(script.take()).toEqual(['handOver 1 of /e to at 2', 'drain 1', 'askToEnd 1'])
+})
+
+test('leader trial - a stop during the drain still waits for the open requests', () => {
+  const script = atLeaderTrial([1, 2], false)
+  script.tell(1, { type: 'stop' })
+  script.tell(1, { type: 'drained' })
+  expect(script.take()).not.toContain('askToEnd 1')
+  script.tell(1, { type: 'drained' })
+  expect(script.take()).toEqual(['askToEnd 1'])
+})
+
+test('leader trial - the old leader serves while its successor fails a check, and then drains again', () => {
+  const script = atLeaderTrial([1, 2], false)
+  script.fail(2)
+  script.tell(1, { type: 'drained' })
+  expect([script.take(), script.routes]).toEqual([['drain 1'], [1]])
+  script.pass(2)
+  expect([script.take(), script.routes]).toEqual([['drain 1'], [2]])
+})
 
 test('leader trial - the old leader stays for a second trial period, and may exit after its handover', () => {
   const script = atLeaderTrial([1])
   script.wait(CANDIDACY_TIMEOUT_MS - 1)
   script.campaign(2)
+  expect([script.take(), script.routes]).toEqual([['drain 1'], [2]])
+  script.tell(1, { type: 'drained' })
   expect(script.take()).toEqual(['handOver 1 of /e to at 2'])
   script.wait(20_000)
   script.lead(1, false)
   script.lead(2)
   script.tell(1, { type: 'exited', exit: { code: 1, signal: null } })
   script.wait(1_999)
-  expect([script.take(), script.routes]).toEqual([[], []])
+  expect([script.take(), script.routes]).toEqual([[], [2]])
   script.wait(1)
   script.step({ type: 'released', id: 1 })
   expect([script.take(), script.routes, script.views.health(0).failures]).toEqual([DONE, [2], 0])
@@ -270,11 +305,12 @@ test('leader trial - has a minimum length', () => {
   script.restart({ trialMs: 0 })
   for (const id of [1, 2]) script.campaign(id)
   script.bringUp(2)
+  script.tell(1, { type: 'drained' })
   script.lead(2)
   script.wait(499)
-  expect(script.routes).toEqual([1])
+  expect(script.states).toEqual(['1 ready', '2 trial'])
   script.wait(1)
-  expect(script.routes).toEqual([2])
+  expect(script.states).toEqual(['1 draining', '2 ready'])
 })
 
 test('leader trial - is not skipped for lack of servers', () => {

@@ -1,5 +1,6 @@
 // The last part of a successor's trial, if the old replica leads. The old replica queues again with a priority, and hands its
 // elections over to the successor. If the successor fails as leader, the old replica therefore leads again.
+// Before the handover, the stable port drains the old replica, because some programs exit when their term ends.
 
 import type { ReplicaMachine } from './replica-machine.ts'
 
@@ -17,6 +18,15 @@ export interface HandOverEffect {
   readonly to: string
 }
 
+/** See `ReplicaTable.relieve`. */
+export interface RelieveEffect {
+  readonly type: 'relieve'
+  readonly replica: ReplicaMachine
+  readonly successor: ReplicaMachine
+}
+
+type TrialEffect = HandOverEffect | RelieveEffect
+
 export class LeaderTrial {
   /** Set if an election was not tried. */
   warning: string | undefined
@@ -25,7 +35,7 @@ export class LeaderTrial {
   readonly #old: ReplicaMachine
   readonly #next: ReplicaMachine
   readonly #times: { readonly trialMs: number; readonly timeoutMs: number }
-  #phase: 'queueing' | 'handingOver' | 'leading' = 'queueing'
+  #phase: 'queueing' | 'draining' | 'handingOver' | 'leading' = 'queueing'
   /** The elections that the successor has yet to win. */
   #awaited: readonly string[] = []
 
@@ -42,15 +52,21 @@ export class LeaderTrial {
     this.wakeAtMs = nowMs + CANDIDACY_TIMEOUT_MS
   }
 
-  advance(nowMs: number): readonly HandOverEffect[] {
+  /** `isFit`: the successor could take over now. Otherwise the old replica keeps its requests, and drains again later. */
+  advance(nowMs: number, isFit: boolean): readonly TrialEffect[] {
+    if (!isFit && this.#phase === 'draining') {
+      this.#phase = 'queueing'
+      this.wakeAtMs = nowMs + CANDIDACY_TIMEOUT_MS
+    }
     const isLate = nowMs >= (this.wakeAtMs ?? -Infinity)
-    if (this.#phase === 'queueing') return this.#handOver(isLate, nowMs)
+    if (this.#phase === 'queueing') return isFit ? this.#handOver(isLate, nowMs) : []
+    if (this.#phase === 'draining') return this.#old.isBeingRelieved ? [] : this.#handOver(true, nowMs)
     if (this.#phase === 'handingOver') this.#awaitLead(isLate, nowMs)
     if (this.#phase === 'leading' && nowMs >= (this.wakeAtMs ?? -Infinity)) this.wakeAtMs = undefined
     return []
   }
 
-  #handOver(isLate: boolean, nowMs: number): readonly HandOverEffect[] {
+  #handOver(isLate: boolean, nowMs: number): readonly TrialEffect[] {
     const [old, next] = [this.#old.reports, this.#next.reports]
     const elections = this.#old.isUp ? old.leads : []
     const isMissing = (election: string): boolean =>
@@ -67,6 +83,12 @@ export class LeaderTrial {
       else return [{ type: 'handOver', replica: this.#old, election, to }]
       return []
     })
+    if (effects.length > 0 && this.#phase === 'queueing') {
+      this.#phase = 'draining'
+      // The old replica's machine limits the drain.
+      this.wakeAtMs = Infinity
+      return [{ type: 'relieve', replica: this.#old, successor: this.#next }]
+    }
     this.#awaited = effects.map(({ election }) => election)
     this.#phase = effects.length === 0 ? 'leading' : 'handingOver'
     this.wakeAtMs = effects.length === 0 ? undefined : nowMs + this.#times.timeoutMs

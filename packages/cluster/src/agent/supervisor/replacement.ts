@@ -2,7 +2,7 @@
 // its trial. Without an overlap, the healer stops the old replica first, and the trial follows in the same place.
 
 import type { ShardsReport } from '@conclave/core'
-import { LeaderTrial, type HandOverEffect } from './leader-trial.ts'
+import { LeaderTrial, type HandOverEffect, type RelieveEffect } from './leader-trial.ts'
 import type { Release } from './release.ts'
 import { Stage } from './readiness.ts'
 import type { ReplicaMachine } from './replica-machine.ts'
@@ -17,6 +17,7 @@ export type ReplacementEffect =
   | { readonly type: 'relaunch'; readonly place: number }
   /** Asks for the fleet's lock. `ReplicaTable.hasTurn` answers. */
   | { readonly type: 'askTurn' }
+  | RelieveEffect
   | HandOverEffect
   | { readonly type: 'promote'; readonly replica: ReplicaMachine }
   | { readonly type: 'stop'; readonly replica: ReplicaMachine; readonly problem?: string | undefined }
@@ -177,7 +178,7 @@ export class Replacement {
     const failure = trial.endsAtMs === undefined ? undefined : failureOf(next, this.#plan.cause)
     if (failure !== undefined) return this.#fail(failure)
     // A short leadership must not pass unseen, so the leader trial sees every change.
-    const handOvers = trial.leaderTrial?.advance(nowMs) ?? []
+    const handOvers = trial.leaderTrial?.advance(nowMs, this.#obstacleOf(next) === undefined) ?? []
     if (handOvers.length > 0) return handOvers
     if (next.wasUp && !trial.wasUp) Object.assign(trial, { wasUp: true, deadlineMs: undefined })
     const obstacle = this.#obstacleOf(next)

@@ -34,6 +34,8 @@ export type ReplicaEvent =
   | { readonly type: 'crowded'; readonly isCrowded: boolean }
   /** The replica takes its place. */
   | { readonly type: 'installed' }
+  /** The stable port drains the replica for a leader trial. The replica keeps running. */
+  | { readonly type: 'relieve' }
   /** The agent asks the replica to give up its lead in a leader trial. */
   | { readonly type: 'handingOver'; readonly election: string }
   /** Failed checks count from zero again. */

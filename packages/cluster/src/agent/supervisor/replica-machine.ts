@@ -58,7 +58,7 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
   stage: Stage = Stage.runs
   wasUp = false
   hasSignalled = false
-  /** A replica that is not installed runs beside the replica of its place, and gets no requests from the stable port. */
+  /** A replica that is not installed runs beside the replica of its place. See `ReplicaTable.routed` for its requests. */
   isInstalled = false
   /** `undefined` before the first sample, and without a limit. */
   isWithinMemoryLimit: boolean | undefined
@@ -68,7 +68,7 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
   readonly #times: (typeof TIMES)[keyof typeof TIMES]
   readonly #freeze: FreezeWatch
   readonly #doubts = new Map<Doubt, string>()
-  readonly #timers = new Map<'start' | 'silence' | 'refusal' | 'drain', number>()
+  readonly #timers = new Map<'start' | 'silence' | 'refusal' | 'relief' | 'drain', number>()
   /** Set until the replica has shown all that it does at its start. `spentMs` leaves out the outages of the servers. */
   #start: { limitMs: number; ageMs: number; spentMs: number; pauseMs: number } | undefined
   #health: { readonly isHealthy: boolean; readonly problem: string | undefined } | undefined
@@ -81,6 +81,8 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
   /** Some programs exit when they lose the lead, which is no failure after a handover. */
   #hasHandedOver = false
   #isKilledOnPurpose = false
+  /** A stop can come during the drain for a leader trial, and must then wait for both drains. */
+  #openDrains = 0
   #shown = { verdict: '', view: '' }
   #effects: ReplicaEffect[] = []
 
@@ -109,6 +111,11 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
   get isFallback(): boolean {
     const { failOpen } = this.#context.settings
     return this.isUp && this.doubt(failOpen ? ['instance', 'check', 'node'] : ['instance']) === undefined
+  }
+
+  /** Whether a leader trial waits for its open requests. */
+  get isBeingRelieved(): boolean {
+    return this.#timers.has('relief')
   }
 
   /** Whether it has failed the agent's check so often that it should be replaced. */
@@ -187,6 +194,8 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
       case 'installed':
         this.isInstalled = true
         return
+      case 'relieve':
+        return void this.#drain('relief', nowMs + this.#drainTimeoutMs)
       case 'handingOver':
         this.#hasHandedOver ||= !this.reports.shards.some(({ path }) => path === event.election)
         this.reports.failedHandOvers.delete(event.election)
@@ -200,6 +209,9 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
         this.#isKilledOnPurpose = true
         return
       case 'drained':
+        this.#openDrains = Math.max(this.#openDrains - 1, 0)
+        if (this.#openDrains > 0) return
+        this.#timers.delete('relief')
         if (this.#timers.delete('drain')) this.#askToEnd()
         return
       case 'exited':
@@ -215,6 +227,7 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
       if (timer === 'start') this.#probeStart(nowMs)
       if (timer === 'silence') this.#setDoubt('silent', 'its event loop is blocked')
       if (timer === 'refusal') this.#effects.push({ type: 'probe' })
+      if (timer === 'relief') this.#openDrains = 0
       if (timer === 'drain') this.#askToEnd()
     }
   }
@@ -379,13 +392,25 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
 
   #stop(problem: string | undefined, nowMs: number): void {
     if (this.ending !== undefined) return
-    const { hasStablePort, graceMs = this.#times.graceMs } = this.#context.settings
-    // A replica that is no fallback may never answer.
-    const timeoutMs = this.isFallback ? graceMs : Math.min(graceMs, SILENCE_TIMEOUT_MS)
+    const untilMs = nowMs + this.#drainTimeoutMs
     this.#end({ problem: problem ?? this.reports.nodeProblem, isDismissed: problem === undefined })
-    if (!hasStablePort || this.endpoint === undefined) return this.#askToEnd()
-    this.#timers.set('drain', nowMs + timeoutMs)
+    if (!this.#drain('drain', untilMs)) this.#askToEnd()
+  }
+
+  /** The timeout is short for a replica that may never answer. A successor can have requests from its leader trial. */
+  get #drainTimeoutMs(): number {
+    const { graceMs = this.#times.graceMs } = this.#context.settings
+    const answers = this.isFallback || (this.state === 'trial' && this.doubt(['instance']) === undefined)
+    return answers ? graceMs : Math.min(graceMs, SILENCE_TIMEOUT_MS)
+  }
+
+  /** Returns `false` if no stable port can have requests at this replica. */
+  #drain(timer: 'relief' | 'drain', untilMs: number): boolean {
+    if (!this.#context.settings.hasStablePort || this.endpoint === undefined) return false
+    this.#openDrains++
+    this.#timers.set(timer, untilMs)
     this.#effects.push({ type: 'drain', port: this.endpoint.port })
+    return true
   }
 
   #askToEnd(): void {

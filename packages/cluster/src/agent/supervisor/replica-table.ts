@@ -1,6 +1,6 @@
 import { commonStage, sharedStage, Stage, StartTimeout } from './readiness.ts'
 import type { Release } from './release.ts'
-import { ReplicaMachine } from './replica-machine.ts'
+import { ReplicaMachine, type Doubt } from './replica-machine.ts'
 import type { SupervisorSettings } from './settings.ts'
 
 /** One numbered position on a host. Its replicas follow each other. */
@@ -36,6 +36,14 @@ export interface LaunchOptions {
   readonly mayHang?: boolean | undefined
 }
 
+/** The two replicas of a leader trial. */
+interface Relief {
+  readonly old: ReplicaMachine
+  readonly successor: ReplicaMachine
+  /** Some programs pass the check of their registration only while they lead. */
+  readonly tolerated: readonly Doubt[]
+}
+
 /** The replicas of one agent. The supervisor changes this table, and the rollout machine and the views read it. */
 export class ReplicaTable {
   readonly settings: SupervisorSettings
@@ -52,6 +60,7 @@ export class ReplicaTable {
   isReadyElsewhere = false
   /** Whether this host holds the fleet's lock for stopping a replica. */
   hasTurn = false
+  #lastRelief: Relief | undefined
   #launches = 0
   #sendsReady = false
 
@@ -71,8 +80,31 @@ export class ReplicaTable {
 
   /** The replicas that get new requests from the stable port. */
   get routed(): readonly ReplicaMachine[] {
-    const { ready } = this
-    return ready.length > 0 ? ready : this.wanted.filter(({ isFallback }) => isFallback)
+    const relief = this.#relief
+    const ready = this.ready.filter(replica => replica !== relief?.old)
+    if (ready.length > 0) return ready
+    return relief === undefined ? this.wanted.filter(({ isFallback }) => isFallback) : [relief.successor]
+  }
+
+  /** The old replica of a leader trial, once it has drained. The port retries a request there if the successor dies. */
+  get standby(): ReplicaMachine | undefined {
+    const old = this.#relief?.old
+    return old?.isFallback && !old.isBeingRelieved ? old : undefined
+  }
+
+  /**
+   * Takes an old leader out of the routes while its successor is on trial and can serve. Either may exit when the lead moves,
+   * so the successor gets requests only if no other replica is ready.
+   */
+  relieve(old: ReplicaMachine, successor: ReplicaMachine): void {
+    this.#lastRelief = { old, successor, tolerated: successor.doubt() === undefined ? [] : ['instance'] }
+  }
+
+  get #relief(): Relief | undefined {
+    const { successor, tolerated } = this.#lastRelief ?? {}
+    return successor?.state === 'trial' && successor.doubt(tolerated) === undefined
+      ? this.#lastRelief
+      : undefined
   }
 
   /** The successor that runs beside the replica of its place. */

@@ -41,7 +41,11 @@ export type SupervisorEvent =
 
 export type SupervisorEffect =
   | ((ReplicaEffect | { readonly type: 'launch' | 'ended' }) & { readonly replica: ReplicaMachine })
-  | { readonly type: 'route'; readonly endpoints: readonly Endpoint[] }
+  | {
+      readonly type: 'route'
+      readonly endpoints: readonly Endpoint[]
+      readonly standby: Endpoint | undefined
+    }
   | { readonly type: 'closePort' | 'openPort' }
   | ({ readonly type: 'decided' } & HealerDecision)
   | Extract<RolloutEffect, { type: 'repairing' | 'spared' | 'handOver' | 'askTurn' }>
@@ -67,6 +71,7 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
   #life: 'open' | 'closing' | 'closed' = 'open'
   #port: 'open' | 'closing' | 'closed'
   #routes: readonly Endpoint[] = []
+  #standby: Endpoint | undefined
   #isNeeded = false
   #hadReady = false
   #wantsTurn = false
@@ -236,6 +241,9 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
         return void this.#deploy(effect)
       case 'failed':
         return void this.#deploy(effect)
+      case 'relieve':
+        this.table.relieve(effect.replica, effect.successor)
+        return this.#tell(effect.replica, { type: 'relieve' })
       case 'handOver':
         this.#tell(effect.replica, { type: 'handingOver', election: effect.election })
         break
@@ -311,7 +319,10 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
   #route(): void {
     if (!this.table.settings.hasStablePort) return
     const endpoints = this.table.routed.map(({ endpoint }) => endpoint!)
-    if (!isSameList(endpoints, this.#routes)) this.#effects.push({ type: 'route', endpoints })
+    const standby = this.table.standby?.endpoint
+    if (!isSameList(endpoints, this.#routes) || standby !== this.#standby)
+      this.#effects.push({ type: 'route', endpoints, standby })
+    this.#standby = standby
     this.#routes = endpoints
     const isWanted = this.#life === 'open' && (sizeOf(this.desire ?? NOTHING) > 0 || this.#isKeeping)
     if (this.#port === 'open' || !isWanted || endpoints.length === 0) return

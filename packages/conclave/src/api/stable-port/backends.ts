@@ -145,6 +145,7 @@ export class Backends {
   /** Also has the replicas that are out of the rotation, but still have requests. */
   readonly #byPort = new Map<number, Backend>()
   #healthy: readonly Backend[] = []
+  #standby: Backend | undefined
   #turn = 0
 
   constructor(settings: BackendSettings) {
@@ -155,20 +156,24 @@ export class Backends {
     return this.#healthy.length > 0
   }
 
-  route(replicas: readonly Endpoint[]): void {
+  route(replicas: readonly Endpoint[], standby?: Endpoint): void {
     for (const [port, backend] of this.#byPort)
-      if (backend.isIdle && !this.#healthy.includes(backend)) this.#byPort.delete(port)
+      if (backend.isIdle && !this.#healthy.includes(backend) && backend !== this.#standby)
+        this.#byPort.delete(port)
     const previous = this.#healthy
-    this.#healthy = replicas.map(endpoint => {
-      const known = this.#byPort.get(endpoint.port)
-      const backend =
-        known?.endpoint.host === endpoint.host
-          ? known
-          : new Backend(endpoint, this.#settings, this.#penaltyDuration)
-      this.#byPort.set(endpoint.port, backend)
-      return backend
-    })
+    this.#healthy = replicas.map(endpoint => this.#backendAt(endpoint))
+    this.#standby = standby && this.#backendAt(standby)
     for (const backend of [...previous, ...this.#healthy]) backend.setRouted(this.#healthy.includes(backend))
+  }
+
+  #backendAt(endpoint: Endpoint): Backend {
+    const known = this.#byPort.get(endpoint.port)
+    const backend =
+      known?.endpoint.host === endpoint.host
+        ? known
+        : new Backend(endpoint, this.#settings, this.#penaltyDuration)
+    this.#byPort.set(endpoint.port, backend)
+    return backend
   }
 
   async drain(port: number): Promise<void> {
@@ -196,6 +201,7 @@ export class Backends {
       bestLoad = load
     }
     for (const backend of this.#healthy) backend.penalty.onPick(backend === best)
-    return best
+    if (best !== undefined || except.length === 0) return best
+    return this.#standby !== undefined && !except.includes(this.#standby) ? this.#standby : undefined
   }
 }

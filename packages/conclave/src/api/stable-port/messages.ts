@@ -13,7 +13,11 @@ export interface Envelope<Message> {
 export type ToProxy =
   /** Comes first. The port binds at `listen`. */
   | { readonly type: 'create'; readonly options: StablePortOptions }
-  | { readonly type: 'route'; readonly replicas: readonly Endpoint[] }
+  | {
+      readonly type: 'route'
+      readonly replicas: readonly Endpoint[]
+      readonly standby?: Endpoint | undefined
+    }
   | { readonly type: 'drain'; readonly id: number; readonly port: number }
   | { readonly type: 'listen' }
   | { readonly type: 'stopListening'; readonly id: number }

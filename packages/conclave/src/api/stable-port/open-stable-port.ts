@@ -47,7 +47,7 @@ class PortHandle implements StablePort, ThreadUser {
   readonly #awaited = new Map<number, () => void>()
   readonly #crowdedPorts = new Set<number>()
   #nextId = 0
-  #replicas: readonly Endpoint[] = []
+  #routes: ToProxy = { type: 'route', replicas: [] }
   /** Set until the first bind succeeds. */
   #opening:
     | { resolve(): void; reject(error: unknown): void; onBlocked: ((problem: string) => void) | undefined }
@@ -69,9 +69,10 @@ class PortHandle implements StablePort, ThreadUser {
     })
   }
 
-  route(replicas: readonly Endpoint[]): void {
-    if (!isDeepStrictEqual(replicas, this.#replicas)) this.#send({ type: 'route', replicas })
-    this.#replicas = replicas
+  route(replicas: readonly Endpoint[], standby?: Endpoint): void {
+    const routes: ToProxy = { type: 'route', replicas, standby }
+    if (!isDeepStrictEqual(routes, this.#routes)) this.#send(routes)
+    this.#routes = routes
   }
 
   drain(port: number): Promise<void> {
@@ -98,7 +99,7 @@ class PortHandle implements StablePort, ThreadUser {
 
   onThreadStart(): void {
     this.#send({ type: 'create', options: this.#options })
-    this.#send({ type: 'route', replicas: this.#replicas })
+    this.#send(this.#routes)
     if (this.#shouldListen) this.#send({ type: 'listen' })
   }
 

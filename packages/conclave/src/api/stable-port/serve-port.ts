@@ -44,8 +44,8 @@ export function servePort(
     listener.open()
   }
 
-  function route(replicas: readonly Endpoint[]): void {
-    backends.route(replicas)
+  function route(replicas: readonly Endpoint[], standby: Endpoint | undefined): void {
+    backends.route(replicas, standby)
     if (!isStarting || !backends.hasHealthy) return
     isStarting = false
     const count = failures.get(NO_HEALTHY_REPLICA)
@@ -66,7 +66,7 @@ export function servePort(
       case 'create':
         return
       case 'route':
-        return route(message.replicas)
+        return route(message.replicas, message.standby)
       case 'drain':
         void backends.drain(message.port).then(() => send({ type: 'done', id: message.id }))
         return

@@ -1,0 +1,62 @@
+// Restarts of a leader under traffic. Either version may exit when the lead moves.
+
+import { eventually, freePort } from '@conclave/testing'
+import { programsOf, type Stage } from '../stage.ts'
+
+const shop = (work: string): string => `
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import { connectCluster } from 'conclave'
+let isStopping = false
+process.on('SIGTERM', () => (isStopping = true))
+const server = createServer((_, response) => setTimeout(() => response.end(), 100)).listen(process.env.PORT, '127.0.0.1')
+const shop = (await connectCluster({ closeOnSignal: true })).service('shop')
+await shop.register(server, { noticeMs: 0 })
+await shop.lead(async ({ signal }) => { ${work} })`
+
+const EXITS_AFTER_TERM = "await once(signal, 'abort'); if (!isStopping) process.exit(1)"
+
+/** Resolves to the exit code of the restart, and the statuses that the stable port has answered meanwhile. */
+async function restart(
+  stage: Stage,
+  replicas: number,
+  method: string,
+  [old, next]: readonly [string, string],
+) {
+  await stage.server()
+  const [cluster, port] = [await stage.connect(), await freePort()]
+  stage.write('app.js', shop(old))
+  stage.conclave(`up -n ${replicas} --listen ${port} -- node app.js`)
+  await eventually(async () => {
+    const [{ nodes, copies }] = (await cluster.status()).agents
+    return nodes.length === replicas && copies.some(({ leads }) => leads)
+  })
+  stage.write('app.js', shop(next))
+  const [command, statuses] = [stage.conclave('restart'), new Set<number>()]
+  const send = async (): Promise<void> => {
+    while (command.isRunning) {
+      const response = await fetch(`http://127.0.0.1:${port}`, { method })
+      statuses.add(response.status)
+      await response.text()
+    }
+  }
+  await Promise.all([1, 2, 3, 4].map(send))
+  return [(await command.ended).code, ...statuses]
+}
+
+for (const replicas of [1, 2])
+  programsOf('0.7.0')(
+    `restarts a leader that exits after its term, with -n ${replicas}`,
+    { both: [0, 200] },
+    stage => restart(stage, replicas, 'POST', [EXITS_AFTER_TERM, EXITS_AFTER_TERM]),
+  )
+
+for (const [replicas, method] of [
+  [1, 'GET'],
+  [2, 'POST'],
+] as const)
+  programsOf('0.8.0')(
+    `fails no ${method} if the new version exits as leader, with -n ${replicas}`,
+    { both: [1, 200] },
+    stage => restart(stage, replicas, method, ['', 'process.exit(1)']),
+  )
