@@ -75,6 +75,8 @@ export class Registration<Payload = unknown> {
   readonly #failingPath: string | undefined
   /** The znode, while the instance is not listed. */
   #standIn: PersistentNode | undefined
+  /** Resolves when the server has created or refused the stand-in. */
+  #standInStart: Promise<void> | undefined
   /** Resolves when the znode of an earlier listing is gone. */
   #removal: Promise<void> = Promise.resolve()
   /** Set while the instance is healthy, but may be listed only as a fallback. */
@@ -204,6 +206,7 @@ export class Registration<Payload = unknown> {
     await limited(this.#zk.platform.clock, `changing ${this.#path}`, limitsOf(options), async signal => {
       signal.throwIfAborted()
       this.#instance = instance
+      this.#updateStandIn()
       await this.#node?.setData(this.#data, { signal })
     })
   }
@@ -235,14 +238,31 @@ export class Registration<Payload = unknown> {
   }
 
   get #data(): string {
-    const instance: ServiceInstance = this.#isFallback
-      ? { ...this.#instance, isFallback: true }
-      : this.#instance
+    return this.#encode(this.#isFallback)
+  }
+
+  /** A stand-in with the fallback mark gets the writes of `fetchAll`. */
+  get #standInData(): string {
+    return this.#encode(this.#wantsWrites)
+  }
+
+  /** Whether the instance may serve soon, even if it is not listed now. */
+  get #wantsWrites(): boolean {
+    const state = this.#hasProviders ? agentVerdict()?.state : undefined
+    return this.#isHealthy && state !== undefined && state !== 'draining'
+  }
+
+  #encode(isFallback: boolean): string {
+    const instance: ServiceInstance = isFallback ? { ...this.#instance, isFallback: true } : this.#instance
     return encodeInstance(instance, { isInMaintenance: this.#isInMaintenance, format: this.#format })
   }
 
   get #isFallback(): boolean {
     return this.#hasProviders && agentVerdict()?.isVouched === false
+  }
+
+  get #isListed(): boolean {
+    return this.#node !== undefined && this.#node === this.#listed
   }
 
   get #isHealthy(): boolean {
@@ -257,9 +277,13 @@ export class Registration<Payload = unknown> {
   async #follow(options: WaitOptions = {}): Promise<void> {
     this.#followVerdict()
     this.#report()
-    // Only maintenance needs the stand-in, so neither a refusal nor a missing server may hold up the registration.
+    // The listing works without the stand-in, so neither a refusal nor a missing server may hold up the registration.
     const standIn = this.#followWithStandIn(options).catch(() => {})
+    // The stand-in and the listing overlap, so that no write of `fetchAll` falls between them.
+    const isUnlisting = this.#node !== undefined && !this.#isWanted
+    if (isUnlisting && this.#wantsWrites) await this.#standInStart
     await this.#followWithListing(options)
+    if (this.#isWanted) this.#followWithStandIn(options).catch(() => {})
     if (this.#zk.state === 'connected') await standIn
   }
 
@@ -286,7 +310,7 @@ export class Registration<Payload = unknown> {
     let state: InstanceReport['state'] = 'waiting'
     if (this.#lifecycle.state !== 'started') state = 'left'
     else if (!this.health.isHealthy || this.health.problem !== undefined) state = 'failing'
-    else if (this.#node !== undefined && this.#node === this.#listed && !this.#isFallback) state = 'listed'
+    else if (this.#isListed && !this.#isFallback) state = 'listed'
     if (state !== this.#reported)
       reportToAgent({ type: 'instance', path: this.#path, serviceName, port: port ?? sslPort, state })
     this.#reported = state
@@ -295,13 +319,21 @@ export class Registration<Payload = unknown> {
   async #followWithStandIn(options: WaitOptions): Promise<void> {
     const present = this.#standIn
     if (this.#lifecycle.state !== 'started' || this.#isWanted) {
+      if (this.#wantsWrites && !this.#isListed) return
       this.#standIn = undefined
       return present?.close()
     }
+    this.#updateStandIn()
     if (present !== undefined || this.#failingPath === undefined) return
     if (this.#isHealthy && this.#peers?.exist === undefined) return
-    this.#standIn = this.#createNode(this.#failingPath)
-    await this.#standIn.start(options)
+    this.#standIn = this.#createNode(this.#failingPath, () => this.#standInData)
+    this.#standInStart = this.#standIn.start(options).catch(() => {})
+    await this.#standInStart
+  }
+
+  #updateStandIn(): void {
+    if (this.#standIn !== undefined && this.#standIn.data !== this.#standInData)
+      this.#standIn.setData(this.#standInData).catch(() => {})
   }
 
   async #followWithListing(options: WaitOptions): Promise<void> {
@@ -311,7 +343,7 @@ export class Registration<Payload = unknown> {
       return this.#removal
     }
     if (this.#node !== undefined) return
-    const node = this.#createNode(this.#path)
+    const node = this.#createNode(this.#path, () => this.#data)
     this.#node = node
     try {
       await node.start(options)
@@ -326,12 +358,12 @@ export class Registration<Payload = unknown> {
     this.#report()
   }
 
-  #createNode(path: string): PersistentNode {
+  #createNode(path: string, dataOf: () => string): PersistentNode {
     return new PersistentNode(this.#zk, path, {
-      data: this.#data,
+      data: dataOf(),
       merge: written => {
         this.#isInMaintenance = isInMaintenance(written)
-        return this.#data
+        return dataOf()
       },
     })
   }

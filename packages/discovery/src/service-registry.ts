@@ -171,7 +171,7 @@ export class ServiceRegistry {
   }
 
   #failingPath(serviceName: string, id: string): string {
-    return `${this.#basePath}.failing/${serviceName}/${id}`
+    return `${standInsPath(this.#basePath, serviceName)}/${id}`
   }
 
   async #setMaintenanceAt(path: string, isInMaintenance: boolean, signal: AbortSignal): Promise<boolean> {
@@ -229,6 +229,11 @@ export class ServiceRegistry {
     }
     return childPath(this.#basePath, serviceName)
   }
+}
+
+/** Returns the parent of the znodes that stand for a service's unlisted instances. @internal */
+export function standInsPath(basePath: string, serviceName: string): string {
+  return `${basePath}.failing/${serviceName}`
 }
 
 class RegistryWithoutProviders extends ServiceRegistry {}

@@ -64,9 +64,10 @@ export async function fetchFromService(
 export function fetchFromAll(
   { serviceName, provider, isLost }: RequestContext,
   request: ServiceRequest,
+  instances: readonly ServiceInstance[],
 ): Promise<InstanceResponse[]> {
   return Promise.all(
-    provider.current.map(async (instance): Promise<InstanceResponse> => {
+    instances.map(async (instance): Promise<InstanceResponse> => {
       const attempt = await request.send(instance, () => isLost(instance))
       if (attempt.response !== undefined) return { instance, response: attempt.response }
       if (attempt.fault !== 'response') provider.reportFailure(instance)

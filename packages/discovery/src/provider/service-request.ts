@@ -131,6 +131,11 @@ export class ServiceRequest {
     return Math.max(this.#counted + open.length, this.#isInDoubt ? 1 : 0)
   }
 
+  /** Whether its method only reads. */
+  get isSafe(): boolean {
+    return SAFE_METHODS.has(methodOf(this.#init))
+  }
+
   /** Whether a further attempt is safe, and within the limit. */
   get mayRepeat(): boolean {
     return !this.isStream && !this.#isFutile && this.#counted < (this.#isIdempotent ? MAX_ATTEMPTS : 1)
@@ -205,7 +210,7 @@ export class ServiceRequest {
   /** Whether the redirects of the last attempt came without effect. A 303 follows a request that was processed. */
   #wasOnlyForwarded(): boolean {
     const redirects = this.#lastWire?.statuses.slice(0, -1) ?? []
-    if (this.#isIdempotent && SAFE_METHODS.has(methodOf(this.#init))) return true
+    if (this.#isIdempotent && this.isSafe) return true
     return redirects.length > 0 && redirects.every(status => status === 307 || status === 308)
   }
 

@@ -10,7 +10,7 @@ import {
   type OptionNames,
 } from '@conclave/core'
 import { baseName, parentPath } from '@conclave/protocol'
-import type { Leadership } from '@conclave/recipes'
+import { lend, type Leadership } from '@conclave/recipes'
 import { NOTICE_MS } from '../leave-on-close.ts'
 import { electionOf, serviceNameOf } from '../problems/problem-record.ts'
 import { ProblemReporter } from '../problems/problem-reporter.ts'
@@ -24,7 +24,7 @@ import {
 import { requestContextOf } from '../provider/service-provider.ts'
 import { ServiceRequest } from '../provider/service-request.ts'
 import type { Registration } from '../registration.ts'
-import { PROVIDER_OPTIONS, ServiceRegistry } from '../service-registry.ts'
+import { PROVIDER_OPTIONS, ServiceRegistry, standInsPath } from '../service-registry.ts'
 import { checkKey } from '../shards/shard-key.ts'
 import { ShardOwner } from '../shards/shard-owner.ts'
 import { shardPathsOf, type ShardPaths } from '../shards/shard-records.ts'
@@ -42,6 +42,7 @@ import type {
   ServiceOptions,
   ServiceRegisterOptions,
 } from './service.ts'
+import { UnreadyInstances } from './unready-instances.ts'
 
 /** Covers the failover after a freeze, which takes a session timeout. */
 const FETCH_TIMEOUT_MS = 30_000
@@ -75,6 +76,7 @@ export class ConnectedService implements ShardedService {
   readonly #problems: ProblemReporter
   readonly #shardPaths: ShardPaths
   readonly #shardRoute: ShardRoute
+  readonly #unready: UnreadyInstances
   #shards: { readonly isServing: boolean } | undefined
   #provider: Promise<RequestContext> | undefined
 
@@ -93,6 +95,7 @@ export class ConnectedService implements ShardedService {
     this.#route = new LeaderRoute(zk, election, this.name)
     this.#shardPaths = shardPathsOf(serviceNameOf(path))
     this.#shardRoute = new ShardRoute(zk, this.#shardPaths, this.name)
+    this.#unready = new UnreadyInstances(zk, standInsPath(basePath, this.name), providerOptions)
     this.#problems = new ProblemReporter(zk, path)
   }
 
@@ -128,7 +131,28 @@ export class ConnectedService implements ShardedService {
   fetchAll(path: string, init?: ServiceFetchInit): Promise<InstanceResponse[]> {
     return this.#send(path, init, async request => {
       refuseStream('fetchAll', request)
-      return fetchFromAll(await this.#instances(request), request)
+      const { includeUnready } = init ?? {}
+      if (includeUnready !== undefined && typeof includeUnready !== 'boolean')
+        throw new UsageError('includeUnready must be true or false')
+      const choosing = this.#instances(request).then(context => ({
+        context,
+        listed: context.provider.current,
+      }))
+      if (includeUnready === undefined && !request.isSafe) {
+        // The delivery outlasts this call, so it has its own deadline, and ignores the caller's signal.
+        const delivering = this.#send(path, { ...membersOf(init!), signal: null }, async copy => {
+          const { context, listed } = await choosing
+          await this.#unready.deliver(context, copy, listed)
+        })
+        // Only `choosing` can reject, and the caller gets that error.
+        delivering.catch(() => {})
+      }
+      const { context, listed } = await choosing
+      if (includeUnready !== true) return fetchFromAll(context, request, listed)
+      const all = await this.#unready.withListed(context, request.signal)
+      const isLost: RequestContext['isLost'] = instance =>
+        context.isLost(instance) && !this.#unready.has(instance)
+      return fetchFromAll({ ...context, isLost }, request, all.map(lend))
     })
   }
 
@@ -197,7 +221,7 @@ export class ConnectedService implements ShardedService {
     const given = options ?? {}
     if (!isRecord(given as unknown)) throw new UsageError('the options of a request must be an object')
     if ('timeout' in given) throw new UsageError("a request has no option 'timeout'; use 'timeoutMs'")
-    const { timeoutMs = FETCH_TIMEOUT_MS, ...init } = membersOf(given)
+    const { timeoutMs = FETCH_TIMEOUT_MS, includeUnready: _includeUnready, ...init } = membersOf(given)
     checkDuration('timeoutMs', timeoutMs)
     checkDuration('attemptTimeoutMs', init.attemptTimeoutMs)
     if (this.#zk.state === 'closed') throw new ClosedError(`the connection of the service ${this.name}`)

@@ -42,6 +42,11 @@ export interface ServiceLeadOptions {
 export interface ServiceFetchInit extends ServiceRequestInit {
   /** The time until the response must begin, in milliseconds, including retries and the wait for a leader. Default 30,000. */
   readonly timeoutMs?: number | undefined
+  /**
+   * Whether `fetchAll` also calls the replicas that only their agent's `--check` holds back, and returns their responses. Default:
+   * they get an unsafe method such as POST in the background, and their failures log a warning.
+   */
+  readonly includeUnready?: boolean | undefined
 }
 
 /**

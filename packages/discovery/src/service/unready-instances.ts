@@ -1,0 +1,140 @@
+// An instance that only its agent's check holds back is not listed, but it may already have a cache. So `fetchAll` sends it
+// writes too. Such an instance has a stand-in with the fallback mark, which `Registration` keeps until the listing exists.
+
+import { shutdownOf, type ZooKeeper } from '@conclave/client'
+import { formatEndpoint, messageOf, orAborted, warnAloud, type LogFields } from '@conclave/core'
+import { awaitBriefly } from '@conclave/recipes'
+import { WatchedInstances } from '../cache/watched-instances.ts'
+import { reasonOf } from '../fetch-failure.ts'
+import { NOTICE_MS } from '../leave-on-close.ts'
+import type { RequestContext } from '../provider/service-fetch.ts'
+import type { ServiceProviderOptions } from '../provider/service-provider.ts'
+import { endpointOf, type ServiceRequest } from '../provider/service-request.ts'
+import type { ServiceInstance } from '../service-instance.ts'
+
+/** How long a closing connection waits for a delivery in the background. */
+const CLOSE_TIMEOUT_MS = 2_000
+
+export class UnreadyInstances {
+  readonly #zk: ZooKeeper
+  readonly #path: string
+  readonly #options: ServiceProviderOptions
+  readonly #instances = new Map<string, ServiceInstance>()
+  /** The instances whose last delivery has failed. Each outage logs one warning. */
+  readonly #failing = new WeakSet<object>()
+  #watching: Promise<void> | undefined
+
+  /** `path` contains the stand-ins. The watch starts at the first use, and ends with the client. */
+  constructor(zk: ZooKeeper, path: string, options: ServiceProviderOptions) {
+    this.#zk = zk
+    this.#path = path
+    this.#options = options
+  }
+
+  has({ id }: ServiceInstance): boolean {
+    return this.#instances.has(id)
+  }
+
+  /** Returns the listed and the unready instances. */
+  async withListed(
+    { provider }: RequestContext,
+    signal: AbortSignal | undefined,
+  ): Promise<ServiceInstance[]> {
+    await orAborted((this.#watching ??= this.#watch()), signal)
+    // An instance that has just moved between the two lists is in neither, until the reads in flight have returned.
+    if (this.#zk.state === 'connected')
+      await orAborted(
+        awaitBriefly(
+          this.#zk,
+          this.#zk.exists(this.#path).then(() => {}),
+        ).catch(() => {}),
+        signal,
+      )
+    const all = [...this.#instances.values(), ...provider.current]
+    return [...new Map(all.map(instance => [instance.id, instance])).values()]
+  }
+
+  /** Sends the request to each instance that is not among the `called`. Logs failures, and never rejects. */
+  async deliver(
+    context: RequestContext,
+    request: ServiceRequest,
+    called: readonly ServiceInstance[],
+  ): Promise<void> {
+    const shutdown = shutdownOf(this.#zk)
+    const delivering = this.#sendToRest(context, request, new Set(called.map(({ id }) => id)))
+    const cancel = shutdown.add('end', () =>
+      shutdown.within(
+        `the responses of the unready instances of ${context.serviceName}`,
+        () => delivering,
+        CLOSE_TIMEOUT_MS,
+      ),
+    )
+    await delivering
+    cancel()
+  }
+
+  async #sendToRest(context: RequestContext, request: ServiceRequest, called: Set<string>): Promise<void> {
+    const sends: Promise<void>[] = []
+    const sendTo = (instances: Iterable<ServiceInstance>): void => {
+      for (const instance of instances) {
+        if (!called.has(instance.id)) sends.push(this.#send(instance, request))
+        called.add(instance.id)
+      }
+    }
+    sendTo(this.#instances.values())
+    try {
+      sendTo(await this.withListed(context, request.signal))
+      this.#failing.delete(this)
+    } catch (error) {
+      this.#warn(this, {
+        service: context.serviceName,
+        reason: `their list cannot be read: ${messageOf(error)}`,
+      })
+    }
+    await Promise.all(sends)
+  }
+
+  async #send(instance: ServiceInstance, request: ServiceRequest): Promise<void> {
+    const { response, error } = await request
+      .send(instance, () => false)
+      .catch((thrown: unknown) => ({ response: undefined, error: thrown }))
+    // A cancelled body could interrupt the handler, so read it to its end.
+    await response?.arrayBuffer().catch(() => {})
+    if (response !== undefined && response.status < 400) this.#failing.delete(instance)
+    else
+      this.#warn(instance, {
+        service: instance.serviceName,
+        address: formatEndpoint(endpointOf(instance)),
+        reason: response === undefined ? reasonOf(error) : `status ${response.status}`,
+      })
+  }
+
+  #warn(subject: object, fields: LogFields): void {
+    if (this.#failing.has(subject)) return
+    this.#failing.add(subject)
+    warnAloud(shutdownOf(this.#zk).settings.logger, 'unready instances may have missed a fetchAll', fields)
+  }
+
+  async #watch(): Promise<void> {
+    const source = new WatchedInstances(this.#zk, this.#path)
+    try {
+      await source.start((id, instance) => this.#update(id, instance), {})
+    } catch (error) {
+      this.#watching = undefined
+      void source.close()
+      throw error
+    }
+  }
+
+  #update(id: string, instance: ServiceInstance | undefined): void {
+    const { tags = [], onlyLeaderWatches = false } = this.#options
+    const known = this.#instances.get(id)
+    const forget = (): void => void (this.#instances.get(id) === known && this.#instances.delete(id))
+    if (instance?.isFallback && instance.status === 'up' && tags.every(tag => instance.tags.includes(tag)))
+      this.#instances.set(id, instance)
+    // A shared list shows the instance's listing later than this watch shows the end of its stand-in.
+    else if (instance === undefined && onlyLeaderWatches)
+      this.#zk.platform.clock.setTimer(NOTICE_MS, forget, { unref: true })
+    else forget()
+  }
+}
