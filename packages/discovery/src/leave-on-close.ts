@@ -33,6 +33,8 @@ export interface RegisterOptions extends WaitOptions {
    * a `server` or at a stop through `closeOnSignal`, and otherwise 0.
    */
   readonly noticeMs?: number | undefined
+  /** Whether all processes see the instance before it first passes its agent's `--check`. Default `false`. */
+  readonly listWhileStarting?: boolean | undefined
 }
 
 /** With `onlyLeaderWatches`, the news can take half a second. */

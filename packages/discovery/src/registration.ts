@@ -10,6 +10,7 @@ import {
   reportToAgent,
   type InstanceReport,
   TypedEmitter,
+  UsageError,
   type OptionNames,
 } from '@conclave/core'
 import { parentPath } from '@conclave/protocol'
@@ -24,7 +25,7 @@ import {
 } from '@conclave/recipes'
 import { announceDeparture } from './departures.ts'
 import { HealthMonitor, type Health, type HealthOptions } from './health/health-monitor.ts'
-import { leaveOnClose, type RegisterOptions } from './leave-on-close.ts'
+import { leaveOnClose, NOTICE_MS, type RegisterOptions } from './leave-on-close.ts'
 import { ReadyPeers } from './ready-peers.ts'
 import {
   encodeInstance,
@@ -34,6 +35,7 @@ import {
   type ServiceInstance,
 } from './service-instance.ts'
 import type { InstanceFormat } from './spring-record.ts'
+import { setStarting, startingAt } from './starting-instances.ts'
 
 interface Registered<Payload> {
   readonly instance: ServiceInstance<Payload>
@@ -46,7 +48,13 @@ interface Registered<Payload> {
   readonly format?: InstanceFormat | undefined
 }
 
-const OPTIONS: OptionNames<RegisterOptions> = { server: true, noticeMs: true, signal: true, timeoutMs: true }
+const OPTIONS: OptionNames<RegisterOptions> = {
+  server: true,
+  noticeMs: true,
+  listWhileStarting: true,
+  signal: true,
+  timeoutMs: true,
+}
 
 const followings = new WeakMap<object, Promise<void>>()
 
@@ -88,6 +96,7 @@ export class Registration<Payload = unknown> {
   #cancelLeaveOnClose = (): void => {}
   #offVerdict = (): void => {}
   #hasStarted = false
+  #listsWhileStarting = false
 
   /** Use `ServiceRegistry.register` instead. */
   constructor(zk: ZooKeeper, path: string, options: Registered<Payload>)
@@ -129,7 +138,11 @@ export class Registration<Payload = unknown> {
   async start(options: RegisterOptions = {}): Promise<void> {
     checkOptions('register', options, OPTIONS)
     const zk = this.#zk
+    const { listWhileStarting = false } = options
+    if (typeof listWhileStarting !== 'boolean')
+      throw new UsageError('listWhileStarting must be true or false')
     this.#lifecycle.start()
+    this.#listsWhileStarting = listWhileStarting
     this.#refuseWhileClosing()
     const listed = () => this.#node && { servicePath: parentPath(this.#path), instance: this.instance }
     if (this.#hasProviders)
@@ -207,6 +220,7 @@ export class Registration<Payload = unknown> {
       signal.throwIfAborted()
       this.#instance = instance
       this.#updateStandIn()
+      this.#showToOwnThread()
       await this.#node?.setData(this.#data, { signal })
     })
   }
@@ -258,6 +272,7 @@ export class Registration<Payload = unknown> {
   }
 
   get #isFallback(): boolean {
+    if (this.#listsWhileStarting && agentVerdict()?.state === 'starting') return false
     return this.#hasProviders && agentVerdict()?.isVouched === false
   }
 
@@ -276,6 +291,7 @@ export class Registration<Payload = unknown> {
 
   async #follow(options: WaitOptions = {}): Promise<void> {
     this.#followVerdict()
+    this.#showToOwnThread()
     this.#report()
     // The listing works without the stand-in, so neither a refusal nor a missing server may hold up the registration.
     const standIn = this.#followWithStandIn(options).catch(() => {})
@@ -285,6 +301,17 @@ export class Registration<Payload = unknown> {
     await this.#followWithListing(options)
     if (this.#isWanted) this.#followWithStandIn(options).catch(() => {})
     if (this.#zk.state === 'connected') await standIn
+  }
+
+  #showToOwnThread(): void {
+    const [servicePath, { id }] = [parentPath(this.#path), this.#instance]
+    const hide = (): void => setStarting(servicePath, id, undefined)
+    if (!this.#wantsWrites) hide()
+    else if (this.#isFallback && agentVerdict()?.state === 'starting')
+      setStarting(servicePath, id, { ...this.instance, isFallback: true })
+    // The instance stays until the caches have its listing, so that they report no removal.
+    else if (startingAt(servicePath).has(id))
+      this.#zk.platform.clock.setTimer(NOTICE_MS, hide, { unref: true })
   }
 
   #followVerdict(): void {

@@ -1,7 +1,7 @@
 import { MultiError, NoAuthError, NoNodeError, type ZooKeeper } from '@conclave/client'
 import { checkOptions, orAborted, UsageError, type OptionNames } from '@conclave/core'
 import { baseName, childPath } from '@conclave/protocol'
-import { limited, limitsOf, NodeCache, type WaitOptions } from '@conclave/recipes'
+import { lend, limited, limitsOf, NodeCache, type WaitOptions } from '@conclave/recipes'
 import { ServiceCache, type ServiceCacheOptions } from './cache/service-cache.ts'
 import { drainingInstances } from './draining-instances.ts'
 import { SharedList } from './cache/shared-list.ts'
@@ -16,6 +16,7 @@ import { ServiceProvider, type ServiceProviderOptions } from './provider/service
 import { describeInstance, instancesByService, type ServiceDescription } from './service-description.ts'
 import { decodeInstance, withMaintenance, type ServiceInstance } from './service-instance.ts'
 import { instanceFormatOf, type InstanceFormat } from './spring-record.ts'
+import { startingAt, withStarting } from './starting-instances.ts'
 
 /** The options of a `ServiceRegistry`. */
 export interface ServiceRegistryOptions {
@@ -92,7 +93,7 @@ export class ServiceRegistry {
     const source = options.onlyLeaderWatches
       ? new SharedList(this.#zk, path, `${this.#basePath}.lists/${serviceName}`)
       : new WatchedInstances(this.#zk, path)
-    return new ServiceCache(source)
+    return new ServiceCache(withStarting(source, path))
   }
 
   /** Chooses among the instances of a service. Call `start` first. */
@@ -119,10 +120,13 @@ export class ServiceRegistry {
   list(serviceName: string, ids?: readonly string[], options: WaitOptions = {}): Promise<ServiceInstance[]> {
     return this.#limited(`listing ${serviceName}`, options, async signal => {
       const path = this.#servicePath(serviceName)
-      const wanted = ids ?? (await this.#childrenOf(path, signal))
+      const wanted = ids ?? (await this.#idsAt(path, signal))
       const reading = wanted.map(id => this.#zk.getData(childPath(path, id)).catch(nullIfUnreadable))
       return (await orAborted(Promise.all(reading), signal))
-        .map((read, i) => decodeInstance(read?.data ?? null, wanted[i]!))
+        .map(
+          (read, i) =>
+            decodeInstance(read?.data ?? null, wanted[i]!) ?? lend(startingAt(path).get(wanted[i]!)),
+        )
         .filter(found => found !== undefined)
     })
   }
@@ -130,13 +134,17 @@ export class ServiceRegistry {
   /** The ids of all instances of a service. Takes a single read for any number of instances. */
   instanceIds(serviceName: string, options: WaitOptions = {}): Promise<readonly string[]> {
     return this.#limited(`listing ${serviceName}`, options, signal =>
-      this.#childrenOf(this.#servicePath(serviceName), signal),
+      this.#idsAt(this.#servicePath(serviceName), signal),
     )
   }
 
   /** The names of all services. A service without instances disappears after a while. */
   serviceNames(options: WaitOptions = {}): Promise<readonly string[]> {
     return this.#limited('listing the services', options, signal => this.#childrenOf(this.#basePath, signal))
+  }
+
+  async #idsAt(servicePath: string, signal: AbortSignal): Promise<readonly string[]> {
+    return [...new Set([...(await this.#childrenOf(servicePath, signal)), ...startingAt(servicePath).keys()])]
   }
 
   async #childrenOf(path: string, signal: AbortSignal): Promise<readonly string[]> {

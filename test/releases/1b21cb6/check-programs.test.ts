@@ -103,3 +103,27 @@ test('fetchAll - leaves out a replica that also fails the check of register', as
   stage.write('fit')
   await eventually(async () => (await ask()).length === 2)
 })
+
+program('restarts although it waits to see itself listed', { both: 0 }, async stage => {
+  await startShop(
+    stage,
+    `[await registry.list('shop'), cache.current, provider.current].every(hasSelf) &&
+      (await registry.instanceIds('shop')).includes(id) &&
+      hasSelf((await shop.fetchAll('/')).map(({ instance }) => instance))`,
+  )
+  return (await stage.conclave('restart --trial 0').ended).code
+})
+
+test('register - a starting replica fetches only from ready replicas', async () => {
+  await using stage = new Stage()
+  const { cluster, up } = await startShop(stage, "replica === '0' || !(await shop.fetch('/copy'))")
+  await cluster.scale(2)
+  await eventually(() => up.stdout.split('/copy').length > 4)
+  expect(up.stdout).not.toContain('1 GET /copy')
+})
+
+test('register - with listWhileStarting, other processes see a replica before it passes its check', async () => {
+  await using stage = new Stage()
+  const { cluster } = await startWarming(stage, 'listWhileStarting: true')
+  expect((await cluster.zk.getChildren('/services/shop')).children).toHaveLength(2)
+})

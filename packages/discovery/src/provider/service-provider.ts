@@ -155,7 +155,8 @@ export class ServiceProvider {
     const { key, except } = options
     if (!this.#isStarted) throw new UsageError(`start the provider of ${this.#serviceName} before you use it`)
     const nowMs = this.#nowMs()
-    const allowed = except === undefined ? this.#offered : this.#offered.filter(({ id }) => !except.has(id))
+    const offered = withoutNeedlessFallbacks(this.#offered)
+    const allowed = except === undefined ? offered : offered.filter(({ id }) => !except.has(id))
     const usable = this.#failures.usable(allowed, nowMs)
     if (usable.length === 0) return undefined
     const chosen = applyStrategy(this.#strategy, usable, { key, random: this.#platform.random })
@@ -201,6 +202,12 @@ export class ServiceProvider {
   #nowMs(): number {
     return this.#platform.clock.nowMs()
   }
+}
+
+/** A starting replica sees its own instance beside the ready instances, but must not call it. */
+function withoutNeedlessFallbacks(instances: readonly ServiceInstance[]): readonly ServiceInstance[] {
+  const ready = instances.filter(({ isFallback }) => !isFallback)
+  return ready.length > 0 ? ready : instances
 }
 
 /** Translates the arguments of the deprecated constructor. */

@@ -61,6 +61,7 @@ const REGISTER_OPTIONS: OptionNames<ServiceRegisterOptions> = {
   health: true,
   status: true,
   noticeMs: true,
+  listWhileStarting: true,
   signal: true,
   timeoutMs: true,
 }
@@ -104,7 +105,7 @@ export class ConnectedService implements ShardedService {
     options: ServiceRegisterOptions<Payload> = {},
   ): Promise<Registration<Payload>> {
     checkOptions('register', options, REGISTER_OPTIONS)
-    const { noticeMs = NOTICE_MS, signal, timeoutMs, ...description } = options
+    const { noticeMs = NOTICE_MS, listWhileStarting, signal, timeoutMs, ...description } = options
     if (this.#leader.isCampaigning)
       throw new UsageError(
         `stop lead with its signal before you register again, because the election of ${this.name} has the present address`,
@@ -117,7 +118,7 @@ export class ConnectedService implements ShardedService {
     const address = await addressOfServer(this.#zk, server, description)
     const registration = await this.#registry.register<Payload>(
       { ...description, ...address, serviceName: this.name },
-      { server: draining, noticeMs, signal, timeoutMs },
+      { server: draining, noticeMs, listWhileStarting, signal, timeoutMs },
     )
     const readiness = new OwnReadiness(registration, description.health)
     this.#leader.candidacy = { address: registration.instance, noticeMs, readiness }

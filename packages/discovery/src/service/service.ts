@@ -20,6 +20,8 @@ export interface ServiceRegisterOptions<Payload = null>
   readonly address?: string | undefined
   /** How long the server keeps serving during a shutdown while callers notice its departure, in milliseconds. Default 1,000. */
   readonly noticeMs?: number | undefined
+  /** Whether all processes see the instance before it first passes its agent's `--check`. Default `false`. */
+  readonly listWhileStarting?: boolean | undefined
 }
 
 /** The options of `Service.lead`. */
