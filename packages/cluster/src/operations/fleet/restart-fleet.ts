@@ -58,6 +58,8 @@ class FleetRestart {
   readonly #chosen: readonly ListedAgent[]
   readonly #program: string | undefined
   readonly #asked: ListedAgent[] = []
+  /** The dead agents that the restart skips. */
+  readonly #superseded = new Set<string>()
   readonly #warned = new Set<string>()
   #wasStopped = false
   readonly #lost = new AbortController()
@@ -138,19 +140,34 @@ class FleetRestart {
     }
   }
 
-  /** The lead can move, and an absent host can return, so each step of a full restart chooses again. */
+  /** The lead can move, and an absent host can return, so each step chooses again. */
   #next(): ListedAgent | undefined {
-    const current = this.#watch.agents.filter(
-      ({ agentId, program, canRestart }) =>
-        this.#chosen.some(agent => agent.agentId === agentId) ||
-        (this.#options.host === undefined && program === this.#program && canRestart),
-    )
+    const current = this.#participants
     const gone = this.#chosen.filter(({ agentId }) => !current.some(agent => agent.agentId === agentId))
     const [next] = [
       ...gone,
       ...current.toSorted((a, b) => rankOf(a) - rankOf(b) || (a.agentId < b.agentId ? -1 : 1)),
-    ].filter(({ agentId }) => !this.#asked.some(agent => agent.agentId === agentId))
+    ].filter(
+      ({ agentId }) =>
+        !this.#superseded.has(agentId) && !this.#asked.some(agent => agent.agentId === agentId),
+    )
     return next
+  }
+
+  get #participants(): readonly ListedAgent[] {
+    return this.#watch.agents.filter(
+      ({ agentId, program, host, canRestart }) =>
+        this.#chosen.some(agent => agent.agentId === agentId) ||
+        ((this.#options.host ?? host) === host && program === this.#program && canRestart),
+    )
+  }
+
+  /** After a crash or a reboot, the dead agent stays listed beside its successor until its session expires. */
+  #isSuperseded(gone: ListedAgent): boolean {
+    return (
+      !this.#watch.hasBegun(gone) &&
+      this.#participants.some(({ host, since = 0n }) => host === gone.host && since > (gone.since ?? 0n))
+    )
   }
 
   async #ask(agent: ListedAgent): Promise<void> {
@@ -177,9 +194,16 @@ class FleetRestart {
     this.#signal.throwIfAborted()
     this.#passWarningsOn()
     const isGone = this.#watch.answerOf(agent) === 'gone'
-    const failure = isGone
-      ? `on ${agent.host}, the restart has stopped, because the agent has gone`
-      : this.#failure()
+    const isSuperseded = isGone && this.#isSuperseded(agent)
+    if (isSuperseded) {
+      this.#asked.pop()
+      this.#superseded.add(agent.agentId)
+      this.#warn(`on ${agent.host}, the restart skips a dead agent that a newer agent has replaced`)
+    }
+    const failure =
+      isGone && !isSuperseded
+        ? `on ${agent.host}, the restart has stopped, because the agent has gone`
+        : this.#failure()
     if (failure !== undefined) throw restartFailed(failure)
   }
 

@@ -1,5 +1,7 @@
 import { deferred } from '@conclave/core'
+import { baseName } from '@conclave/protocol'
 import { TreeCache } from '@conclave/recipes'
+import { decodeAgentRecord } from '../../base/members/agent-record.ts'
 import type { ClusterZnodes } from '../../base/znodes/layout.ts'
 import { untilWoken } from '../../base/znodes/until-answered.ts'
 import { agentsIn } from './fleet-view.ts'
@@ -12,6 +14,7 @@ export class RestartWatch {
   readonly #znodes: ClusterZnodes
   readonly #id: string
   readonly #cache: TreeCache
+  readonly #begun = new Set<string>()
   #changed = deferred()
 
   constructor(znodes: ClusterZnodes, id: string) {
@@ -20,6 +23,9 @@ export class RestartWatch {
     this.#cache = new TreeCache(znodes.zk, znodes.layout.agents, { maxDepth: 1 })
     for (const name of ['added', 'changed', 'removed'] as const)
       this.#cache.on(name, () => this.#changed.resolve())
+    this.#cache.on('changed', ({ path, data }) => {
+      if (decodeAgentRecord(data)?.rollout?.restartId === id) this.#begun.add(baseName(path))
+    })
   }
 
   get agents(): readonly ListedAgent[] {
@@ -36,6 +42,11 @@ export class RestartWatch {
     if (znode === undefined) return 'gone'
     const answer = decodeAnswer(znode.data)
     return answer.id === this.#id ? answer : undefined
+  }
+
+  /** Whether the agent has ever reported progress in this restart. */
+  hasBegun({ agentId }: ListedAgent): boolean {
+    return this.#begun.has(agentId)
   }
 
   async until(condition: () => boolean, signal: AbortSignal | undefined): Promise<void> {
