@@ -6,7 +6,7 @@ const MAX_NAMED = 20
 /** Says what `--restore` has left to the operator. */
 export function logRestore(
   logger: Logger,
-  { restoredZnodes, hiddenZnodes = [], lockTokens, ttlLocks }: RestoreInfo,
+  { restoredZnodes, hiddenZnodes = [], lockTokens, ttlLocks, stoppedPrograms }: RestoreInfo,
 ): void {
   const { trees = [], blockedLocks = [], lowCounters = [] } = restoredZnodes ?? {}
   const warn = (message: string, paths: readonly string[]): void => {
@@ -26,6 +26,12 @@ export function logRestore(
       ttlLocks === 'blocked'
         ? "each lock with a time to live is blocked for that time: when all earlier holders have stopped, run 'conclave locks unblock'"
         : 'an access list has refused the block of locks, so a lock with a time to live can get a second holder',
+    )
+  if (stoppedPrograms !== undefined)
+    logger.log(
+      'warn',
+      "some programs were stopped at the backup, but their agents will run them: see 'conclave stop'",
+      { programs: stoppedPrograms.join(' ') },
     )
   warn('the backup was not allowed to read some znodes', hiddenZnodes)
   warn(

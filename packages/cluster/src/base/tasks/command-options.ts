@@ -27,6 +27,7 @@ const OPTIONS = {
     replaceZnodes: true,
     superuser: true,
     paused: true,
+    keepStopped: true,
     valuesFolder: true,
     signal: true,
   },

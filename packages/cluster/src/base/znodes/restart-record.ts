@@ -24,6 +24,11 @@ export function restartRecordPath(layout: ClusterLayout, program: string | undef
   return `${layout.fleet}/state${program === undefined ? '' : `-${program}`}`
 }
 
+/** Returns the named program whose record is this child of `fleet`. */
+export function programOfRestartRecord(child: string): string | undefined {
+  return /^state-(.+)$/.exec(child)?.[1]
+}
+
 /** A missing or damaged record has no restarts. Throws `NewerFormatError`. */
 export function decodeRestartRecord(data: Uint8Array | null | undefined, path: string): RestartRecord {
   const value = decodeRecord(data ?? null, path)

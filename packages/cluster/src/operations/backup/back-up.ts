@@ -29,6 +29,7 @@ import { backupIncomplete, gapsOf } from './gaps.ts'
 import { saveValues } from './large-values.ts'
 import { recordBackup } from './last-backup.ts'
 import { readOldIds } from './old-ids.ts'
+import { readStoppedPrograms } from '../fleet/stop-program.ts'
 import { readTargets } from './program-targets.ts'
 import { saveJobs } from './save-jobs.ts'
 import { ObjectSaver } from './save-objects.ts'
@@ -87,6 +88,7 @@ export async function backUp(source: StoreSource, file: string, options: BackupO
   })
   await saveJobs(copier, cut)
   const programs = await readTargets(copier)
+  const stoppedPrograms = await readStoppedPrograms(zk, layout.cluster, signal)
   const hubAccess = (await copier.read(HUB_ACCESS_PATH).catch(ignoring('NO_AUTH')))?.data?.toString()
   const isOfHub = hubAccess !== undefined || options.superuser !== undefined
   const trees = isOfHub ? await saveTrees(options.superuser ?? zk, writer, signal) : undefined
@@ -134,6 +136,7 @@ export async function backUp(source: StoreSource, file: string, options: BackupO
     ...oldIds,
     hubAccess,
     programs,
+    ...(stoppedPrograms.length > 0 && { stoppedPrograms }),
     ...trees,
     lockToken: String(lockToken),
     isProtected: acl.every(({ scheme }) => scheme !== OPEN_ACL[0]!.scheme),

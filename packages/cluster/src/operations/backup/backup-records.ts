@@ -61,6 +61,8 @@ export interface Moment {
   readonly hubAccess?: string | undefined
   /** The targets of the named programs. Releases up to 0.6.0 ignore them. */
   readonly programs?: Readonly<Record<string, ProgramRecord>> | undefined
+  /** Releases up to 0.8.0 ignore this field. */
+  readonly stoppedPrograms?: readonly string[] | undefined
   /** The result of `leaveMark`. It and the next two fields are present if the file has the znodes of a hub's applications. */
   readonly mark?: string | undefined
   readonly znodes?: number | undefined
@@ -123,6 +125,8 @@ export interface BackupInfo {
   readonly znodes?: number | undefined
   /** The znodes whose data or password digests the backup was not allowed to read. A hub may read all znodes of its own servers. */
   readonly hiddenZnodes?: readonly string[] | undefined
+  /** The programs that `conclave stop` had stopped. Absent if there were none, and in backups before 0.9.0. */
+  readonly stoppedPrograms?: readonly string[] | undefined
 }
 
 export function backupInfoOf(
@@ -131,7 +135,7 @@ export function backupInfoOf(
   bytes: number,
 ): BackupInfo {
   const { cluster, takenAtMs, isProtected, missingHosts, damagedValues, lostObjects, gaps } = moment
-  const { znodes, hiddenZnodes } = moment
+  const { znodes, hiddenZnodes, stoppedPrograms } = moment
   const paths = [...file.znodes.keys()]
   const count = (pattern: RegExp): number => paths.filter(path => pattern.test(path)).length
   return {
@@ -148,6 +152,7 @@ export function backupInfoOf(
     damagedValues,
     lostObjects,
     ...gaps,
+    ...(stoppedPrograms !== undefined && { stoppedPrograms }),
     ...(znodes !== undefined && { znodes, hiddenZnodes }),
   }
 }

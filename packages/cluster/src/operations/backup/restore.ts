@@ -16,6 +16,7 @@ import type { BackupInfo, Moment } from './backup-records.ts'
 import { ClusterRewrite } from './cluster-rewrite.ts'
 import { restoreValues } from './large-values.ts'
 import { producersAfter, raiseTickets } from './old-ids.ts'
+import { writeStop } from '../fleet/stop-program.ts'
 import { restoreTargets } from './program-targets.ts'
 import { RestoredObjects, storeForRestore } from './restore-objects.ts'
 import { restoreZnodes } from './restore-znodes.ts'
@@ -36,6 +37,8 @@ export interface RestoreOptions {
   readonly superuser?: ZooKeeper | undefined
   /** Whether all queues stay paused until somebody resumes them. Jobs and schedules go on. Default: `false`. */
   readonly paused?: boolean | undefined
+  /** Whether the restore stops the backup's `stoppedPrograms`. Default: `false`, so it stops no program. */
+  readonly keepStopped?: boolean | undefined
   /** The `valuesFolder` of the nodes on this host. It gets the large values if no node runs. Default: theirs. */
   readonly valuesFolder?: string | undefined
   /** Aborts the restore. Once it has changed the cluster, only another restore makes the cluster work. */
@@ -132,6 +135,8 @@ export async function restore(
           nowMs: Math.max(serverTimeMs, clock.wallMs()),
           signal,
         })
+  if (options.keepStopped === true)
+    for (const name of backup.moment.stoppedPrograms ?? []) await writeStop(source, name, true, signal)
   await restoreTargets(source, backup.moment, signal)
   await rewrite.end()
   const { hubAccess } = backup.moment

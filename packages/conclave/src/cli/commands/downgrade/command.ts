@@ -6,7 +6,7 @@ import { LiveNodes } from '../../connecting/live-nodes.ts'
 import { withCluster, type ClusterValues } from '../../connecting/with-cluster.ts'
 import { addConnectionOptions } from '../../input/connection-options.ts'
 import { clusterOption } from '../../input/options.ts'
-import { say } from '../../terminal/output.ts'
+import { say, warn } from '../../terminal/output.ts'
 
 /** How long obstacles may stay the same. A new leader needs some seconds to learn which tasks run. */
 const PATIENCE_MS = 10_000
@@ -47,7 +47,7 @@ async function downgrade(
   const { cluster: name, cancel = false } = values
   if (cancel === (release !== undefined))
     throw new UsageError('name either a release, such as 0.3.0, or --cancel')
-  const { announceDowngrade } = await import('@conclave/cluster')
+  const { announceDowngrade, readStoppedPrograms } = await import('@conclave/cluster')
   await withCluster(values, command, async (cluster, signal) => {
     if (cancel) {
       await announceDowngrade(cluster.zk, name, { isAnnounced: false, signal })
@@ -63,6 +63,9 @@ async function downgrade(
       const hasQueues = await announceDowngrade(cluster.zk, name, { isAnnounced: true, signal })
       if (hasQueues) await awaitQueues(cluster, signal)
     }
+    if (isBefore('0.8.0'))
+      for (const program of await readStoppedPrograms(cluster.zk, name, signal))
+        warn(`${program} is stopped, but ${release} will run it again; end its agents to keep it stopped`)
     say(`Cluster ${name} is ready for nodes of ${release}.`)
   })
 }

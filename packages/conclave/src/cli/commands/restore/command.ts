@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { isHubUrl } from '@conclave/client'
-import type { RestoreInfo, RestorePreview } from '@conclave/cluster'
+import type { BackupInfo, Cluster, RestoreInfo, RestorePreview } from '@conclave/cluster'
 import { codeOf, UsageError } from '@conclave/core'
 import { Command } from 'commander'
 import { connectForCommand, type ClusterValues } from '../../connecting/with-cluster.ts'
@@ -27,6 +27,7 @@ interface RestoreValues extends Omit<ClusterValues, 'cluster'> {
   readonly replaceZnodes?: true
   readonly dryRun?: true
   readonly paused?: true
+  readonly keepStopped?: true
   readonly check?: true
   readonly valuesFolder?: string
   readonly json?: true
@@ -48,6 +49,7 @@ export function restoreCommand(): Command {
     )
     .option('--dry-run', 'show what would be replaced, without changing anything')
     .option('--paused', 'leave all queues paused')
+    .option('--keep-stopped', 'stop the programs that were stopped at the time of the backup')
     .option('--check', 'only validate the file and show its contents; fails if it is incomplete')
     .addOption(valuesFolderOption())
     .option('--json', 'print JSON')
@@ -56,7 +58,7 @@ export function restoreCommand(): Command {
 }
 
 async function restore(place: string, options: RestoreValues, command: Command): Promise<void> {
-  const { force, replaceZnodes, dryRun, paused, valuesFolder, json } = options
+  const { force, replaceZnodes, dryRun, paused, keepStopped, valuesFolder, json } = options
   const signal = interruptSignal()
   const { checkBackup, previewRestore } = await import('@conclave/cluster')
   const { fetchBackup } = await import('@conclave/hub')
@@ -91,6 +93,7 @@ async function restore(place: string, options: RestoreValues, command: Command):
       if (!isHub || codeOf(error) !== 'NO_AUTH') throw error
       throw new UsageError("--dry-run needs a secret with the scope 'operate'", error)
     })
+    if (keepStopped !== true) await warnOfLostStops(cluster, name, saved, signal)
     if (json === true) return void process.stdout.write(`${toJson({ ...saved, preview: found })}\n`)
     for (const line of describePreview(found, name, force === true)) say(line)
     return say(`Nothing has changed. ${place} has ${describeBackup(saved)}.`)
@@ -102,11 +105,19 @@ async function restore(place: string, options: RestoreValues, command: Command):
     })
     for (const line of found ? describePreview(found, name, force === true) : []) say(line)
   }
-  const info = await cluster.restore(file, { force, replaceZnodes, paused, valuesFolder, signal })
+  const info = await cluster.restore(file, {
+    force,
+    replaceZnodes,
+    paused,
+    keepStopped,
+    valuesFolder,
+    signal,
+  })
   if (info.restoredZnodes === undefined && (saved.znodes ?? 0) > 0)
     warn('this hub restores no configuration and no other znodes: upgrade it, and restore again')
   const isWhole =
     info.restoredZnodes === undefined ? replaceZnodes !== true : reportZnodes(info.restoredZnodes)
+  await warnOfLostStops(cluster, name, saved, signal)
   if (info.hasLostProtection)
     warn(
       'auth or sasl protected the saved cluster, but everybody who reaches these servers can use the restored one',
@@ -119,6 +130,22 @@ async function restore(place: string, options: RestoreValues, command: Command):
   if (json === true) process.stdout.write(`${toJson(info)}\n`)
   else sayRestored(info, name, paused === true)
   if (!isWhole) throw new Exit(ExitCode.failure)
+}
+
+/** Reads the present stops, because a program may still be stopped, and an old hub ignores `keepStopped`. */
+async function warnOfLostStops(
+  { zk }: Cluster,
+  name: string,
+  { stoppedPrograms }: BackupInfo,
+  signal: AbortSignal,
+): Promise<void> {
+  if (stoppedPrograms === undefined) return
+  const { readStoppedPrograms } = await import('@conclave/cluster')
+  const stopped = await readStoppedPrograms(zk, name, signal)
+  for (const program of stoppedPrograms.filter(each => !stopped.includes(each)))
+    warn(
+      `${program} was stopped at the backup, but its agents will run it; run 'conclave stop --name ${program}', or restore with --keep-stopped, which hubs before 0.9.0 ignore`,
+    )
 }
 
 function sayRestored(info: RestoreInfo, name: string, isPaused: boolean): void {

@@ -24,6 +24,7 @@ const Backup = z.object({
     .array(z.string())
     .optional()
     .describe('The znodes that the backup was not allowed to read.'),
+  stoppedPrograms: z.array(z.string()).optional().describe("The programs that 'conclave stop' had stopped."),
 })
 
 const Trees = z
