@@ -6,6 +6,7 @@ import { oneLine } from '../../api/one-line.ts'
 import { Exit, ExitCode } from '../exit.ts'
 import { interruptedBy } from '../interrupt.ts'
 import { detailsOf } from './describe-error.ts'
+import { explainRuntimeError } from './explain-runtime.ts'
 import { say, sayAt } from './output.ts'
 
 const MAX_SENTENCE_CHARS = 2_000
@@ -59,7 +60,10 @@ export function report(error: unknown, verbose: boolean): number {
 }
 
 function describe(error: unknown, verbose: boolean): string {
-  return (verbose && error instanceof Error && error.stack) || sentenceOf(messageOf(error))
+  return (
+    (verbose && error instanceof Error && error.stack) ||
+    sentenceOf(explainRuntimeError(error) ?? messageOf(error))
+  )
 }
 
 /** Makes a message one line. A long message loses its middle, where it quotes the input. */
