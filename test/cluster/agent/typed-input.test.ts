@@ -35,6 +35,14 @@ test('scale - a sign changes the present number, or both ends of a range', async
   expect(await run(stage, 'scale --name api max')).toContain('hosts that run api, and there are none')
 })
 
+test('scale - a sign counts from the replicas that a stopped program would run', async () => {
+  await using stage = new Stage()
+  await stage.server()
+  await printed(stage.conclave('up --name web -n 4 -- sleep 600'), 'Ctrl-C ends it')
+  await run(stage, 'stop web')
+  expect(await run(stage, 'scale --name web +2')).toMatch(/keeps 6 replicas.*web is stopped/s)
+})
+
 test('wording - a program has replicas, and its status keeps the lines about tasks', async () => {
   await using stage = new Stage()
   await stage.server()

@@ -458,6 +458,7 @@ export class Agent {
       rollsBack: this.#options.rollback === true,
       rollout: this.#replicas.views.rollout,
       isStopped: this.#isStopped || undefined,
+      ownReplicas: this.#isStopped ? this.#ownSize : undefined,
       health: {
         ...health,
         problem: (this.size > 0 && this.#replicas.portProblem) || health.problem,

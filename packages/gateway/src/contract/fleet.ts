@@ -76,6 +76,10 @@ export const Fleet = z.object({
         .describe('Whether it rolls a failed restart back. Absent up to 0.7.0.'),
       rollout: Rollout.optional().describe('Present while a restart or a rollback runs on this host.'),
       isStopped: z.boolean().optional().describe('It has seen that an operator has stopped its program.'),
+      ownReplicas: z
+        .int()
+        .optional()
+        .describe('While its program is stopped: how many replicas it would run without a target.'),
     }),
   ),
 })

@@ -94,6 +94,8 @@ export interface AgentRecord {
   readonly rollout?: RolloutInfo | undefined
   /** The agent has seen that an operator has stopped its program. */
   readonly isStopped?: boolean | undefined
+  /** While its program is stopped: how many replicas it would run without a target. Absent up to 0.8.0. */
+  readonly ownReplicas?: number | undefined
 }
 
 /** A copy is named after one of its nodes. This is any other node of that copy, with the copy's name. */
@@ -147,7 +149,7 @@ export function decodeAgentRecord(data: Uint8Array | null): StoredAgent | undefi
 
 function agentOf(value: Readonly<Record<string, unknown>>): StoredAgent | undefined {
   const { host, pid, capacity, nodes, copies, furtherNodes, runsService, health, onlyServes } = value
-  const { rollsBack, rollout, isStopped } = value
+  const { rollsBack, rollout, isStopped, ownReplicas } = value
   const isAgent =
     typeof host === 'string' &&
     isCount(pid) &&
@@ -162,6 +164,7 @@ function agentOf(value: Readonly<Record<string, unknown>>): StoredAgent | undefi
     ...(typeof rollsBack === 'boolean' && { rollsBack }),
     ...(isRollout(rollout) && { rollout }),
     ...(isStopped === true && { isStopped }),
+    ...(isCount(ownReplicas) && { ownReplicas }),
     ...(onlyServes === true && { onlyServes }),
     ...(Array.isArray(furtherNodes) && { furtherNodes: furtherNodes.filter(isFurtherNode) }),
   }

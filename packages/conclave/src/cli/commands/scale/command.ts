@@ -76,6 +76,8 @@ function tellOfProgram(
 ): void {
   const replicas = describeTarget({ min, max }, 'replica')
   say(`The cluster keeps ${replicas} of ${name} alive, on ${count(agents.length, 'agent')}.`)
+  if (programs.some(program => program.name === name && program.isStopped))
+    say(`${name} is stopped, so this applies after 'conclave start --name ${name}'.`)
   if (agents.length === 0)
     return warn(
       `no agent runs ${name}; start one with 'conclave up --name ${name}', or undo this with 'conclave scale --name ${name} --reset'.`,

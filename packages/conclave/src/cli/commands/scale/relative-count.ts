@@ -1,6 +1,7 @@
 import type { ClusterStatus, FleetTarget } from '@conclave/cluster'
 import { parseWholeNumber, UsageError } from '@conclave/core'
 import { InvalidArgumentError } from 'commander'
+import { warn } from '../../terminal/output.ts'
 
 const MAX_NODES = 10_000
 
@@ -25,7 +26,11 @@ export function countFrom(least: number): (text: string) => Count {
   }
 }
 
-/** Without a target, a change applies to what the agents run. Throws `UsageError`. */
+export function isRelative(change: TargetChange): boolean {
+  return Object.values<Count>(change).some(({ kind }) => kind === 'change')
+}
+
+/** Without a target, a change applies to what the agents run, or would run after `start`. Throws `UsageError`. */
 export async function changedTarget(
   readStatus: () => Promise<ClusterStatus>,
   name: string | undefined,
@@ -35,7 +40,7 @@ export async function changedTarget(
   if (counts.min.kind === 'total' && counts.max.kind === 'total')
     return { min: counts.min.value, max: counts.max.value }
   const status = await readStatus()
-  const present = presentTarget(status, name)
+  const present = isRelative(change) ? presentTarget(status, name) : { min: 0, max: 0 }
   const [min, max] = (['min', 'max'] as const).map(end => {
     const count = counts[end]
     if (count.kind === 'cores') return coresOf(status, name)
@@ -56,19 +61,33 @@ export async function changedTarget(
 
 function presentTarget(status: ClusterStatus, name: string | undefined): FleetTarget {
   const program = status.programs?.find(each => each.name === (name ?? null))
+  const target = name === undefined ? status.target : program?.target
+  if (target) return target
   // A hub before 0.7.0 lists no programs.
   const running =
-    program?.desired ??
+    (program?.isStopped ? countAfterStart(status, name!) : program?.desired) ??
     status.agents.filter(agent => agent.program === name).flatMap(({ nodes }) => nodes).length
-  return (name === undefined ? status.target : program?.target) ?? { min: running, max: running }
+  return { min: running, max: running }
+}
+
+function countAfterStart(status: ClusterStatus, name: string): number {
+  const counts = usableAgents(status, name).map(({ host, ownReplicas }) => {
+    if (ownReplicas === undefined)
+      warn(
+        `${name} counts as 0 replicas on ${host}, because an agent or hub before 0.9.0 does not report a stopped program's number.`,
+      )
+    return ownReplicas ?? 0
+  })
+  return counts.reduce((sum, each) => sum + each, 0)
+}
+
+function usableAgents({ agents, drained }: ClusterStatus, name: string | undefined): ClusterStatus['agents'] {
+  return agents.filter(({ program, host }) => program === name && !drained.some(each => each.name === host))
 }
 
 /** The machine of this command may be a laptop, so only the hosts of the agents count. */
-function coresOf({ agents, drained }: ClusterStatus, name: string | undefined): number {
-  const usable = agents.filter(
-    ({ program, host }) => program === name && !drained.some(each => each.name === host),
-  )
-  const coresByHost = new Map(usable.map(({ host, capacity }) => [host, capacity]))
+function coresOf(status: ClusterStatus, name: string | undefined): number {
+  const coresByHost = new Map(usableAgents(status, name).map(({ host, capacity }) => [host, capacity]))
   if (coresByHost.size === 0)
     throw new UsageError(
       `'max' counts the CPU cores of the hosts that run ${name ?? 'unnamed agents'}, and there are none; give a number`,
