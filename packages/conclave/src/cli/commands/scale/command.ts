@@ -1,12 +1,20 @@
-import type { ClusterStatus, FleetTarget } from '@conclave/cluster'
-import { UsageError } from '@conclave/core'
+import type { Cluster, ClusterStatus, FleetTarget } from '@conclave/cluster'
+import { codeOf, UsageError } from '@conclave/core'
 import { Command, Option } from 'commander'
+import { explainWait } from '../../connecting/explain-wait.ts'
 import { addConnectionOptions } from '../../input/connection-options.ts'
 import { clusterOption } from '../../input/options.ts'
 import { nounFor } from '../../terminal/describe-programs.ts'
 import { count, describeTarget, say, warn } from '../../terminal/output.ts'
 import { withCluster, type ClusterValues } from '../../connecting/with-cluster.ts'
-import { changedTarget, countFrom, UNCHANGED, type Count, type TargetChange } from './relative-count.ts'
+import {
+  changedTarget,
+  countFrom,
+  isRelative,
+  UNCHANGED,
+  type Count,
+  type TargetChange,
+} from './relative-count.ts'
 
 interface ScaleOptions extends ClusterValues {
   readonly name?: string
@@ -47,8 +55,9 @@ async function scale(nodes: Count | undefined, options: ScaleOptions, command: C
   const change = changeOf(nodes, options)
   const { checkProgramName } = await import('@conclave/cluster')
   checkProgramName(options.name)
-  await withCluster(options, command, async cluster => {
+  await withCluster(options, command, async (cluster, signal) => {
     const { name } = options
+    await using _turn = change && isRelative(change) ? await takeTurn(cluster, options, signal) : undefined
     const target = change && (await changedTarget(() => cluster.status(), name, change))
     await cluster.scale(target, { name })
     const status = await cluster.status()
@@ -66,6 +75,27 @@ async function scale(nodes: Count | undefined, options: ScaleOptions, command: C
         "the agents run different programs, which share this number, so a program can lose all its replicas; run 'conclave scale --reset', and give each 'conclave up' a --name.",
       )
   })
+}
+
+/** Relative changes take turns, because each reads the target before it writes. A lock works with the hubs of all releases. */
+async function takeTurn(
+  { zk }: Cluster,
+  { cluster, name = '' }: ScaleOptions,
+  signal: AbortSignal,
+): Promise<AsyncDisposable | undefined> {
+  const { Lock, RECIPE_ROOTS } = await import('@conclave/recipes')
+  const path = `${RECIPE_ROOTS.lock}/conclave.scale.${cluster}.${name}`
+  try {
+    return await explainWait(
+      new Lock(zk, path).acquire({ signal }),
+      async () => `another 'conclave scale' holds the lock ${path}`,
+      { patienceMs: 5_000 },
+    )
+  } catch (error) {
+    if (codeOf(error) !== 'NO_AUTH') throw error
+    warn(`the servers refuse the lock ${path}, so a simultaneous change could overwrite this one.`)
+    return undefined
+  }
 }
 
 /** `agents` are the agents of this program. */
