@@ -78,7 +78,7 @@ const FORWARD_ONCE = `
   const [built, port, replicaPort] = process.argv.slice(1)
   try { new WebAssembly.Memory({ initial: 1 }) } catch { console.log('no WebAssembly') }
   import(built).then(async ({ openStablePort }) => {
-    const stablePort = await openStablePort({ port: Number(port) }, console, () => {})
+    const stablePort = await openStablePort({ port: Number(port) }, { log: console.error }, () => {})
     stablePort.route([{ host: '${host}', port: Number(replicaPort) }])
     await stablePort.drain(1)
     require('node:http').get({ host: '${host}', port }, response =>
@@ -102,7 +102,9 @@ test.each(RESTRICTIONS.filter(({ works }) => works))(
     const [command = '', ...flags] = words
     const { replicaPort } = await openApp('answer')
     const args = [...flags, '-e', FORWARD_ONCE, BUILT.href, `${await freePort()}`, `${replicaPort}`]
-    expect((await promisify(execFile)(command, args)).stdout).toBe('no WebAssembly\nanswer')
+    const { stdout, stderr } = await promisify(execFile)(command, args)
+    expect(stdout).toBe('no WebAssembly\nanswer')
+    expect(stderr.match(/warn the port uses a slower HTTP parser/g)).toHaveLength(1)
   },
 )
 

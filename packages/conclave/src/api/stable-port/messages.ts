@@ -31,6 +31,8 @@ export type FromProxy =
   /** Answers the message with this `id`. */
   | { readonly type: 'done'; readonly id: number }
   | BackendEvent
+  /** The thread cannot run llhttp. */
+  | { readonly type: 'slowScanner'; readonly reason: string }
   /** How many requests got a 503 during a start that has then succeeded. Most come from clients that wait for the start. */
   | { readonly type: 'tooEarly'; readonly count: number }
   /** How many requests or connections have failed for this reason since the last report. */

@@ -134,6 +134,12 @@ class PortHandle implements StablePort, ThreadUser {
         return this.#onEvent(message)
       case 'refused':
         return this.#onEvent(message)
+      case 'slowScanner':
+        return this.#logger.log(
+          'warn',
+          'the port uses a slower HTTP parser, because WebAssembly is unavailable',
+          { reason: message.reason },
+        )
       case 'tooEarly':
         return this.#logger.log('info', 'requests got a 503 before the first replica was ready', {
           count: message.count,

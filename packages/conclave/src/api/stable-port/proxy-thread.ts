@@ -2,10 +2,16 @@
 // starts another.
 
 import { parentPort } from 'node:worker_threads'
-import type { Envelope, ToProxy } from './messages.ts'
+import type { Envelope, FromProxy, ToProxy } from './messages.ts'
+import { onScannerFallback } from './response-parser.ts'
 import { servePort } from './serve-port.ts'
 
 const ports = new Map<number, (message: ToProxy) => void>()
+
+onScannerFallback(reason => {
+  const message: FromProxy = { type: 'slowScanner', reason }
+  for (const portId of ports.keys()) parentPort!.postMessage({ portId, message })
+})
 
 parentPort!.on('message', ({ portId, message }: Envelope<ToProxy>) => {
   if (message.type === 'create')

@@ -27,12 +27,19 @@ export interface ResponsePart {
 
 /** Compiled at the first connection, so that an idle port does not pay for it. It is `null` without WebAssembly. */
 let llhttp: Llhttp | null | undefined
+let onFallback: ((reason: string) => void) | undefined
+
+/** Sets the function that learns why this thread uses the slower scanner. */
+export function onScannerFallback(listener: (reason: string) => void): void {
+  onFallback = listener
+}
 
 function createScanner(): Scanner {
   try {
     if (llhttp === undefined) llhttp = new Llhttp()
-  } catch {
+  } catch (error) {
     llhttp = null
+    onFallback?.((error as Error).message)
   }
   return llhttp?.createScanner() ?? new PlainScanner()
 }
