@@ -299,6 +299,13 @@ test('leader trial - the old leader stays for a second trial period, and may exi
   expect([script.take(), script.routes, script.views.health(0).failures]).toEqual([DONE, [2], 0])
 })
 
+test('leader trial - ends soon if the old leader exits, and another candidate wins', () => {
+  const script = atLeaderTrial([1, 2])
+  script.tell(1, { type: 'exited', exit: { code: 1, signal: null } })
+  script.wait(CANDIDACY_TIMEOUT_MS + 2_000)
+  expect(script.states).toContain('2 ready')
+})
+
 test('leader trial - has a minimum length', () => {
   const script = Script.with(1)
   script.lead(1)

@@ -96,6 +96,8 @@ export class LeaderTrial {
   }
 
   #awaitLead(isLate: boolean, nowMs: number): void {
+    // An old leader that has exited names no successor, so another candidate may win.
+    if (!this.#old.isUp) this.wakeAtMs = Math.min(this.wakeAtMs!, nowMs + CANDIDACY_TIMEOUT_MS)
     this.#awaited = this.#awaited.filter(election => {
       if (this.#next.reports.leads.includes(election)) return false
       const hasFailed = isLate || this.#old.reports.failedHandOvers.has(election)
