@@ -403,3 +403,14 @@ test("replica - waits for 'ready' until its timeout, and without a limit once a 
   script.wait(31_000)
   expect(script.replicas.get(3)!.problem).toMatch(/not up after 30000 ms: it has not sent 'ready'/)
 })
+
+test('replica - stays routed until a stalled agent could read its heartbeats', () => {
+  const script = Script.with(2)
+  for (const id of [1, 2]) script.report(id, { type: 'alive' })
+  script.nowMs += 6_000
+  script.step({ type: 'woke' })
+  expect(script.routes).toEqual([1, 2])
+  script.report(2, { type: 'alive' })
+  script.wait(100)
+  expect(script.routes).toEqual([2])
+})

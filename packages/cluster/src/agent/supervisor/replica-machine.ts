@@ -42,6 +42,7 @@ const TIMES = {
 
 /** The stable port avoids a replica without a heartbeat for this long. It is also the drain timeout of such a replica. */
 export const SILENCE_TIMEOUT_MS = 5_000
+const MAX_TIMER_DELAY_MS = 100
 /** How often the agent probes a replica that has refused a connection. */
 export const REFUSED_PROBE_INTERVAL_MS = 250
 
@@ -225,7 +226,7 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
     for (const [timer, atMs] of [...this.#timers]) {
       if (atMs > nowMs || !this.#timers.delete(timer)) continue
       if (timer === 'start') this.#probeStart(nowMs)
-      if (timer === 'silence') this.#setDoubt('silent', 'its event loop is blocked')
+      if (timer === 'silence') this.#onSilence(nowMs - atMs, nowMs)
       if (timer === 'refusal') this.#effects.push({ type: 'probe' })
       if (timer === 'relief') this.#openDrains = 0
       if (timer === 'drain') this.#askToEnd()
@@ -276,6 +277,12 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
     if (!hasStablePort || !this.#freeze.isOldest(sender)) return
     this.#endSilence()
     this.#timers.set('silence', nowMs + SILENCE_TIMEOUT_MS)
+  }
+
+  /** A late timer shows that the agent itself has stalled, so it first reads the heartbeats that have arrived meanwhile. */
+  #onSilence(lateMs: number, nowMs: number): void {
+    if (lateMs > MAX_TIMER_DELAY_MS) this.#timers.set('silence', nowMs + MAX_TIMER_DELAY_MS)
+    else this.#setDoubt('silent', 'its event loop is blocked')
   }
 
   #endSilence(): void {
