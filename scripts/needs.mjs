@@ -47,13 +47,8 @@ export const NEEDS = {
   },
   'curator-and-kazoo': unpacked('peers', 'unpack-peers.sh'),
   shells: unpacked('shells', 'unpack-shells.sh'),
-  systemd: { ...unpacked('systemd', 'unpack-systemd.sh'), requires: 'Debian', canProvide: isDebian },
-  'debian-server': {
-    ...unpacked('debian-server', 'unpack-systemd.sh', ...SERVER_PACKAGES),
-    requires: 'Debian',
-    canProvide: isDebian,
-    isThere: () => existsSync(join(cache, 'debian-server/usr/share/maven')),
-  },
+  systemd: debianImage('systemd'),
+  'debian-server': debianImage('debian-server', ...SERVER_PACKAGES),
   'maven-repository': {
     ...fetchedWith('mvn'),
     isThere: () => existsSync(mavenRepository),
@@ -125,6 +120,16 @@ function unpacked(folder, unpacker, ...args) {
     isThere: () => existsSync(join(cache, folder)),
     provide: () =>
       execFileSync(join(root, 'scripts', unpacker), [join(cache, folder), ...args], { stdio: 'inherit' }),
+  }
+}
+
+function debianImage(folder, ...packages) {
+  return {
+    ...unpacked(folder, 'unpack-systemd.sh', ...packages),
+    requires: 'Debian',
+    canProvide: isDebian,
+    // This file belongs to the most recently added package, so an outdated image is rebuilt.
+    isThere: () => existsSync(join(cache, folder, 'usr/bin/getent')),
   }
 }
 
