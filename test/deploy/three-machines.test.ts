@@ -1,223 +1,319 @@
 // Follows docs/guides/three-machines.md word for word. Each machine is a container with Debian's systemd, nftables and HAProxy.
-// @module-tag root
-// @module-tag debian-server
-// @module-tag maven-repository
 
-import { appendFileSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { appendFileSync, copyFileSync, readdirSync, readFileSync } from 'node:fs'
 import { eventually } from '@conclave/testing'
 import { expect, test } from 'vitest'
 import { readText } from '../architecture/repository.ts'
-import { addressOf } from '../cluster/support/hosts.ts'
-import { failuresIn, type Traffic, type Answer } from './support/fleet.ts'
-import { blockOf } from './support/guides.ts'
-import { MANIFEST, Site as Machines } from './support/site.ts'
+import { failuresIn, type Answer, type Traffic } from './support/fleet.ts'
+import { Ledger } from './support/ledger.ts'
+import { MemoryPeaks } from './support/memory-peaks.ts'
+import { APP, guide, Operator, SLOWLY } from './support/operator.ts'
+import { BACKUP_SERVER, MACHINES, MEMORY_BYTES, nameOf, OUTSIDE, Site } from './support/site.ts'
 
 const GUIDE = readText('docs/guides/three-machines.md')
 const COMMANDS = [...GUIDE.matchAll(/^```sh\n(.*?)\n```$/gms)].flatMap(([, block]) => block!.split('\n'))
-const APP = blockOf('own-service', '// app.ts')
-const SLOWLY = { everyMs: 2_000, timeoutMs: 240_000 }
 const SEARCH = '/search/tea'
+const RATES = { [SEARCH]: 1, '/version': 3 }
+const SECOND_APP = APP.replace('version 1', 'version 2')
 
-const guide = (text: string): string => blockOf('three-machines', text)
-const bodiesOf = (answers: readonly Answer[]) => [...new Set(answers.map(({ body }) => body))]
-
-class Site extends Machines implements AsyncDisposable {
-  /** The lines that the reader has pasted into each machine's shell. */
-  readonly pasted = ['', '', '']
-  readonly followed = new Set<string>()
-
-  /** Runs a block of the guide in a root shell. */
-  follow(host: number, block: string): Promise<string> {
-    for (const line of block.trim().split('\n')) this.followed.add(line)
-    return this.machines[host]!.run(`exec 2>&1; cd\n${this.pasted[host]}\n${block}`)
-  }
-
-  followOnEach(block: string): Promise<string[]> {
-    return Promise.all(this.machines.map((_, host) => this.follow(host, block)))
-  }
-
-  async installRelease(release: string, app: string): Promise<void> {
-    const folder = join('/srv/shop/releases', release)
-    for (const machine of this.machines)
-      machine.write({ [`${folder}/app.ts`]: app, [`${folder}/package.json`]: MANIFEST })
-    await this.followOnEach(guide('ln -sfn').replaceAll('v1', release))
-  }
-
-  /** Waits until the program is healthy, with this many ready replicas on each host. */
-  async untilReplicas(expected: Record<string, number>): Promise<void> {
-    await eventually(async () => {
-      const status = JSON.parse(
-        await this.follow(1, guide('conclave status').replace('\n', ' --json 2>/dev/null')),
-      )
-      const nodes = JSON.parse(
-        await this.follow(1, 'conclave nodes --json --connect "$CONCLAVE_OPERATOR" 2>/dev/null'),
-      )
-      const counts: Record<string, number> = {}
-      for (const { host, state, role } of nodes)
-        if (role === 'worker' && state === 'up') counts[host] = (counts[host] ?? 0) + 1
-      const [{ ready, problem }] = status.programs
-      return expect([counts, ready, problem ?? null, status.serviceProblems ?? []]).toEqual([
-        expected,
-        6,
-        null,
-        [],
-      ])
-    }, SLOWLY)
-  }
+interface Story {
+  readonly site: Site
+  readonly operator: Operator
+  readonly ledger: Ledger
 }
 
-test('three machines - the guide has at most twelve commands, and chains none', () => {
-  expect(COMMANDS.length).toBeLessThanOrEqual(12)
+test('three machines - the guide has at most 15 commands, and chains none', { tags: ['quick'] }, () => {
+  expect(COMMANDS.length).toBeLessThanOrEqual(15)
   expect(COMMANDS.filter(command => /[;&|]/.test(command))).toEqual([])
 })
 
 test(
-  "three machines - the quick start's service serves, deploys and loses machines as the guide says",
-  { timeout: 1_500_000 },
+  "three machines - the quick start's service survives each event of the guide",
+  { tags: ['root', 'debian-server', 'maven-repository'], timeout: 2_700_000 },
   async () => {
-    // oxlint-disable-next-line typescript/await-thenable
     await using site = new Site()
     await site.boot()
+    await site.addBackupServer()
+    using peaks = new MemoryPeaks(site)
+    const story = { site, operator: new Operator(site), ledger: new Ledger(site.machines[BACKUP_SERVER]!) }
+    const steps = [
+      setUp,
+      checkFirewall,
+      checkSecrets,
+      upgrade,
+      deployBrokenRelease,
+      loseEachMachine,
+      replaceMachine,
+      loseTwoMachines,
+      rebootAll,
+      loseAllDisks,
+    ]
     try {
-      await setUp(site)
-      await checkExposure(site)
-      await deploy(site)
-      await loseMachine(site)
-      await loseHub(site)
+      for (const step of steps) {
+        const startMs = performance.now()
+        await step(story)
+        report(`${step.name} took ${Math.round((performance.now() - startMs) / 1_000)} s`)
+      }
     } catch (error) {
-      process.stderr.write(await site.logs())
+      report(await site.logs())
       throw error
     }
-    expect(COMMANDS.filter(command => !site.followed.has(command))).toEqual([])
+    expect(COMMANDS.filter(command => !story.operator.followed.has(command))).toEqual([])
+    report(
+      `Peak memory of each machine, in MB: ${peaks.bytes.map(bytes => Math.round(bytes / 1e6)).join(', ')}`,
+    )
+    expect(Math.max(...peaks.bytes)).toBeLessThan(MEMORY_BYTES)
+    expect(site.machines.filter(({ oomKills }) => oomKills > 0)).toEqual([])
   },
 )
 
-const TWO_EACH = { 'host-1': 2, 'host-2': 2, 'host-3': 2 }
+async function setUp({ site, operator, ledger }: Story): Promise<void> {
+  await site.machines[0]!.run('nft add table ip docker')
+  await onEach(host => operator.prepare(host))
+  await operator.initHub()
+  await Promise.all([1, 2].map(host => operator.joinHub(host)))
+  await operator.untilRedundant()
+  await onEach(host => operator.startService(host, 'v1', APP))
+  await operator.follow(1, guide('conclave scale'))
+  await onEach(host => operator.addBalancer(host))
+  const found = await operator.follow(2, guide('curl'))
+  expect(found.replace(/(?<="term":")\d+/, '…')).toContain(guide('"hits"').trim())
+  await onEach(host => operator.follow(host, guide('rsync')))
+  await ledger.start(operator.savedLine('CONCLAVE_CONNECT'))
+  await operator.untilReplicasOn(MACHINES)
+}
 
-async function setUp(site: Site): Promise<void> {
-  await site.followOnEach(guide('npm install -g'))
-  for (const machine of site.machines) machine.write({ '/etc/nftables.conf': guide('policy drop') })
-  await site.followOnEach(guide('--now nftables'))
+async function checkFirewall({ site, operator }: Story): Promise<void> {
+  const machine = site.machines[0]!
+  for (const action of ['reload', 'stop', 'start', 'restart'])
+    expect(await machine.run(`systemctl ${action} nftables; nft list tables`), action).toContain('docker')
 
-  const credentials = await site.follow(0, guide('hub init'))
-  const lineOf = (name: string) => new RegExp(`^${name}=.*\n`, 'm').exec(credentials)![0]
-  site.pasted.fill(lineOf('CONCLAVE_CONNECT'))
-  site.pasted[1] += lineOf('CONCLAVE_OPERATOR')
-
-  await site.installRelease('v1', APP)
-  for (const output of await site.followOnEach(guide('conclave up')))
-    expect(output).toContain(guide('starts at every boot'))
-  await site.follow(1, guide('conclave scale'))
-
-  for (const machine of site.machines)
-    appendFileSync(machine.pathOf('/etc/haproxy/haproxy.cfg'), guide('listen shop'))
-  await site.followOnEach(guide('reload haproxy'))
-  // The reload returns before HAProxy has opened its new port.
+  // Port 8080 stands for another program.
+  const [tls] = /bind :443[^`]*/.exec(GUIDE)!
+  appendFileSync(machine.pathOf('/etc/haproxy/haproxy.cfg'), `  ${tls}\n  bind :8080\n`)
+  const address = site.addresses[0]!
+  await machine.run(
+    `openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=${address} -keyout - >/etc/haproxy/shop.pem`,
+  )
+  await operator.follow(0, guide('reload haproxy'))
   await eventually(
-    async () => (await site.askFromOutside(`http://${addressOf(1)}/version`)) === '200',
+    async () => (await site.askFromOutside(`http://${address}:8080/version`)) === '200',
     SLOWLY,
   )
-  const [before, after] = guide('"hits"').trim().split('…')
-  const found = await site.follow(2, guide('curl'))
-  expect(found.replace(/(?<="term":")\d+/, '')).toContain(before! + after!)
-  await site.untilReplicas(TWO_EACH)
+  const trust = ['--cacert', machine.pathOf('/etc/haproxy/shop.pem'), '--noproxy', '*']
+  const curl = site.hosts.start(OUTSIDE, ['curl', '-sS', ...trust, `https://${address}/version`])
+  await curl.ended
+  expect(curl.stdout, curl.stderr).toMatch(/^version \d/)
+  expect(await site.askFromOutside(`http://${address}/gather/tea`, 'POST')).toBe('403')
+
+  const sockets = site.hosts.start(0, ['ss', '-Htln', 'not src 127.0.0.0/8'])
+  await sockets.ended
+  const ports = sockets.stdout.match(/(?<=:)\d+(?= )/g)!.filter(port => !['80', '443', '8080'].includes(port))
+  expect(ports).toEqual(expect.arrayContaining(['3000', '7000', '7010', expect.stringMatching(/^6\d{4}$/)]))
+  const ask = async (port: string) => [port, await site.askFromOutside(`http://${address}:${port}/version`)]
+  expect(await Promise.all(ports.map(ask))).toEqual(ports.map(port => [port, 'TimeoutError']))
 }
 
-async function checkExposure(site: Site): Promise<void> {
-  const instances = await site.follow(1, 'conclave services list shop --connect "$CONCLAVE_OPERATOR"')
-  const [, port] = /10\.9\.0\.1:(\d+)/.exec(instances)!
-  const origin = `http://${addressOf(0)}`
-  const closed = [3000, 7000, port].map(each => site.askFromOutside(`${origin}:${each}/version`))
-  expect(await Promise.all(closed)).toEqual(Array(3).fill('TimeoutError'))
-  expect(await site.askFromOutside(`${origin}/version`)).toBe('200')
-  expect(await site.askFromOutside(`${origin}/gather/tea`, 'POST')).toBe('403')
-
-  // Only root's file may hold the secret.
-  const secret = /:(\w[^:@]*)@/.exec(site.pasted[0]!.replace('://', ''))![1]!
-  const visible = await site.machines[0]!.run(
-    'cat /proc/[0-9]*/cmdline /etc/systemd/system/conclave*/* /etc/conclave-*.env 2>&1 || true',
-    'app',
-  )
+async function checkSecrets({ site, operator }: Story): Promise<void> {
+  const machine = site.machines[1]!
+  const [, secret] = /:([^:@]*)@/.exec(operator.savedLine('CONCLAVE_CONNECT'))!
+  const [, token] = /=(.*)/.exec(operator.savedLine('CONCLAVE_JOIN_TOKEN'))!
+  const files = '/proc/[0-9]*/cmdline /etc/systemd/system/conclave*/* /etc/conclave-*.env'
+  const visible = (await machine.try(`cat ${files}`, 'app')).stdout + (await machine.run('journalctl'))
   expect(visible).toContain('--rollback')
-  expect(visible + (await site.follow(0, 'journalctl'))).not.toContain(secret)
-  expect(readFileSync(site.machines[0]!.pathOf('/etc/conclave-shop.env'), 'utf8')).toContain(secret)
+  for (const text of [secret, token]) expect(visible).not.toContain(text)
+  expect(readFileSync(machine.pathOf('/etc/conclave-shop.env'), 'utf8')).toContain(secret)
 }
 
-async function deploy(site: Site): Promise<void> {
-  const traffic = site.traffic(1, { [SEARCH]: 4, '/version': 6 })
-  expect(bodiesOf(await traffic.next(12, '/version'))).toEqual(['version 1'])
-  await site.installRelease('v2', APP.replace('version 1', 'version 2'))
-  await site.follow(1, guide('conclave restart'))
-  expect(failuresIn(await traffic.stop())).toEqual({})
+async function upgrade({ site, operator, ledger }: Story): Promise<void> {
+  const answers = await withoutFailure(site, 1, async () => {
+    for (const host of MACHINES) {
+      const pids = async () => (await site.machines[host]!.run('pgrep "node|java|conclave"')).match(/\d+/g)!
+      const before = await pids()
+      await operator.untilRedundant()
+      await operator.follow(host, guide('npm install -g'))
+      await operator.follow(host, guide('hub join', '--restore'))
+      await operator.follow(host, guide('conclave up'))
+      expect((await pids()).filter(pid => before.includes(pid))).toEqual([])
+    }
+    await onEach(host => operator.installRelease(host, 'v2', SECOND_APP))
+    await operator.follow(1, guide('conclave restart'))
+  })
+  expect(versionsIn(answers)).toEqual(['version 1', 'version 2'])
+  expect(ledger.failures).toEqual([])
+}
 
-  const later = site.traffic(1, { [SEARCH]: 4, '/version': 6 })
-  await site.installRelease('v3', APP.replace('connectCluster({', 'conectCluster({'))
-  const broken = await site.machines[1]!.try(site.pasted[1] + guide('conclave restart'))
-  expect(broken).toMatchObject({ code: 1, stderr: expect.stringContaining('6 replicas run v2') })
-  await later.next(12, SEARCH)
-  const answers = await later.stop()
-  expect(failuresIn(answers)).toEqual({})
-  expect(bodiesOf(answers.filter(({ path }) => path === '/version'))).toEqual(['version 2'])
+/** The link keeps naming the broken release, so the later reboots also prove that the agents pin the good release. */
+async function deployBrokenRelease({ site, operator }: Story): Promise<void> {
+  const answers = await withoutFailure(site, 1, async () => {
+    await onEach(host => operator.installRelease(host, 'v3', APP.replace('connectCluster({', 'conect({')))
+    const restart = await operator.try(1, guide('conclave restart'))
+    expect(restart).toMatchObject({ code: 1, stderr: expect.stringContaining('6 replicas run v2') })
+  })
+  expect(versionsIn(answers)).toEqual(['version 2'])
+}
+
+async function loseEachMachine(story: Story): Promise<void> {
+  const { site, operator, ledger } = story
+  for (const host of MACHINES) {
+    await lose(story, host)
+    const answers = await withoutFailure(site, othersThan(host)[0]!, async () => {
+      await site.switchOn(host)
+      await operator.untilRedundant()
+      await operator.untilReplicasOn(MACHINES)
+    })
+    expect(versionsIn(answers)).toEqual(['version 2'])
+    await site.machines[host]!.run('systemctl is-active haproxy; nft list table inet conclave')
+  }
+  await ledger.expectComplete()
+}
+
+/** Cuts a machine's power, and waits until the other two have taken over. */
+async function lose({ site, operator, ledger }: Story, host: number): Promise<void> {
+  const others = othersThan(host)
+  const traffic = site.traffic(others[0]!, RATES)
+  await traffic.next(2, SEARCH)
+  await site.switchOff(host)
+  await operator.untilReplicasOn(others)
+  await untilServing(traffic)
+  await ledger.untilProgress()
+  expect((await operator.try(others[0]!, guide('conclave status'))).stdout).toContain('may not survive')
+  const answers = await traffic.stop()
+  const longestMs = Math.max(...answers.map(({ sentAtMs, answeredAtMs }) => answeredAtMs - sentAtMs))
+  const failures = JSON.stringify(failuresIn(answers))
+  report(
+    `Without ${nameOf(host)}, the slowest of ${answers.length} requests took ${longestMs} ms. Failures: ${failures}`,
+  )
+}
+
+async function replaceMachine(story: Story): Promise<void> {
+  const { site, operator } = story
+  await lose(story, 0)
+  await withoutFailure(site, 1, async () => {
+    await site.replace(0)
+    await operator.prepare(0)
+    await operator.joinHub(0)
+    await operator.untilRedundant()
+    await operator.startService(0, 'v2', SECOND_APP)
+    await operator.addBalancer(0)
+    await operator.follow(0, guide('rsync'))
+    for (const host of othersThan(0)) await operator.follow(host, guide('reload haproxy'))
+    await operator.untilReplicasOn(MACHINES)
+  })
+}
+
+async function loseTwoMachines(story: Story): Promise<void> {
+  const { site, operator, ledger } = story
+  // The quorum needs the replacement here, which proves its redundancy.
+  await lose(story, 1)
+  const traffic = site.traffic(2, RATES)
+  await traffic.next(2, SEARCH)
+  const replicas = await operator.follow(2, 'conclave services list shop --connect "$CONCLAVE_OPERATOR"')
+  const survivors = [...new Set(replicas.match(/10\.9\.0\.3:\d+/g))]
+  await site.switchOff(0)
+  const askEach = survivors.map(address => `curl -si -X POST ${address}/gather/tea`).join('\n')
+  await eventually(
+    async () =>
+      expect((await site.machines[2]!.run(askEach)).match(/^conclave-not-leader/gm)).toHaveLength(3),
+    SLOWLY,
+  )
+  const status = await operator.try(2, guide('conclave status'))
+  expect(status).toMatchObject({ code: 1, stderr: expect.stringContaining('quorum') })
+  await untilServing(traffic, ['/version'])
+
+  await site.switchOn(1)
+  await untilServing(traffic)
+  await site.switchOn(0)
+  await operator.untilRedundant()
+  await operator.untilReplicasOn(MACHINES)
+  await traffic.stop()
+  await ledger.expectComplete()
+}
+
+/** One machine shuts down gracefully, and boots first with outdated data. The other two lose power. */
+async function rebootAll({ site, operator, ledger }: Story): Promise<void> {
+  // The restore needs a recent backup.
+  for (const host of MACHINES)
+    appendFileSync(site.machines[host]!.pathOf('/etc/conclave-hub.env'), 'CONCLAVE_HUB_BACKUP_EVERY=15s\n')
+  const traffic = site.traffic(1, RATES)
+  await site.machines[2]!.halt()
+  await ledger.untilProgress()
+  await onEach(host => site.switchOff(host))
+  for (const host of [2, 1, 0]) {
+    await site.switchOn(host)
+    await eventually(
+      async () => (await site.machines[host]!.try('curl -f 127.0.0.1:7000/livez')).code === 0,
+      SLOWLY,
+    )
+  }
+  await operator.untilRedundant()
+  await operator.untilReplicasOn(MACHINES)
+  await untilServing(traffic)
+  await traffic.stop()
+  await ledger.expectComplete()
+}
+
+async function loseAllDisks({ site, operator, ledger }: Story): Promise<void> {
+  const term = async () => BigInt(/"term":"(\d+)/.exec(await operator.follow(2, guide('curl')))![1]!)
+  await ledger.untilProgress()
+  const saved = ledger.acknowledged
+  // A backup's name starts with its time, in whole seconds.
+  const earliest = new Date(Date.now() + 1_000).toISOString().replaceAll(':', '')
+  const copies = site.machines[BACKUP_SERVER]!.pathOf('/root/shop')
+  const backup = await eventually(async () => {
+    await onEach(host => operator.follow(host, guide('rsync')))
+    return readdirSync(copies).find(name => name.endsWith('.backup') && name > earliest) ?? false
+  }, SLOWLY)
+  // The backup does not know the last term.
+  const savedTerm = await term()
+  await onEach(host => site.machines[host]!.run('systemctl restart conclave-program@shop'))
+  const lastTerm = await eventually(term, SLOWLY)
+  expect(lastTerm).toBeGreaterThan(savedTerm)
+
+  await onEach(host => site.switchOff(host))
+  for (const host of MACHINES) await site.replace(host, `10.9.0.${21 + host}`)
+  await onEach(host => operator.prepare(host))
+  copyFileSync(`${copies}/${backup}`, site.machines[0]!.pathOf('/root/shop.backup'))
+  await operator.joinHub(0, guide('--restore'))
+  await Promise.all([1, 2].map(host => operator.joinHub(host)))
+  await operator.untilRedundant()
+  await onEach(host => operator.startService(host, 'v2', SECOND_APP))
+  await operator.follow(1, guide('conclave scale'))
+  await onEach(host => operator.addBalancer(host))
+  await withoutFailure(site, 1, () => operator.untilReplicasOn(MACHINES))
+  expect(await term()).toBeGreaterThan(lastTerm)
+  await ledger.expectComplete(saved)
+}
+
+/** Sends steady requests through a machine's balancer during `action`, and returns their answers. */
+async function withoutFailure(site: Site, host: number, action: () => Promise<void>): Promise<Answer[]> {
+  const traffic = site.traffic(host, RATES)
+  await traffic.next(2, SEARCH)
+  await action()
+  await traffic.next(6, SEARCH)
+  const answers = await traffic.stop()
+  expect(answers.filter(({ status }) => status !== 200)).toEqual([])
+  return answers
 }
 
 /** Waits until a stretch of requests on each path succeeds. Requests from the outage may still be open. */
-async function untilServing(traffic: Traffic, paths: readonly string[]): Promise<void> {
-  const stretch = async (path: string) => expect(failuresIn(await traffic.next(24, path))).toEqual({})
+async function untilServing(traffic: Traffic, paths: readonly string[] = Object.keys(RATES)): Promise<void> {
+  const stretch = async (path: string) => expect(failuresIn(await traffic.next(6, path))).toEqual({})
   await eventually(() => Promise.all(paths.map(stretch)), SLOWLY)
 }
 
-/** The link still names the broken release, so the new replicas also prove the pin. */
-async function loseMachine(site: Site): Promise<void> {
-  const during = site.traffic(1, { [SEARCH]: 4, '/version': 6 })
-  await during.next(4, SEARCH)
-  await site.switchOff(2)
-  await site.untilReplicas({ 'host-1': 3, 'host-2': 3 })
-  expect(await site.follow(1, guide('conclave status'))).toMatch(/shop {2}6 of 6 ready/)
-  await untilServing(during, [SEARCH, '/version'])
-
-  const after = site.traffic(1, { [SEARCH]: 4, '/version': 6 })
-  await site.switchOn(2)
-  await site.untilReplicas(TWO_EACH)
-  await after.next(12, SEARCH)
-  const answers = await after.stop()
-  expect(failuresIn(answers)).toEqual({})
-  expect(bodiesOf(answers.filter(({ path }) => path === '/version'))).toEqual(['version 2'])
-  await site.follow(2, 'systemctl is-active nftables haproxy')
-  report('while host-3 was lost', await during.stop())
+function onEach<T>(action: (host: number) => Promise<T>): Promise<T[]> {
+  return Promise.all(MACHINES.map(action))
 }
 
-async function loseHub(site: Site): Promise<void> {
-  const pidsOn = async (name: string): Promise<number[]> =>
-    JSON.parse(await site.follow(1, 'conclave nodes --json --connect "$CONCLAVE_OPERATOR"'))
-      .filter(({ host, role, state }) => host === name && role === 'worker' && state === 'up')
-      .map(({ pid }) => pid)
-      .sort()
-  const [pid] = await pidsOn('host-3')
-  const bystanders = await pidsOn('host-2')
-  const during = site.traffic(1, { [SEARCH]: 4, '/version': 6 })
-  await during.next(4, SEARCH)
-  await site.switchOff(0)
-  await eventually(async () => {
-    const searches = await during.next(8, SEARCH)
-    return searches.every(({ status }) => status !== 200)
-  }, SLOWLY)
-  await site.follow(2, `kill -9 ${pid}`)
-  await untilServing(during, ['/version'])
-  expect((await site.machines[1]!.try(site.pasted[1] + guide('conclave scale'))).code).toBe(1)
-
-  await site.switchOn(0)
-  await site.untilReplicas(TWO_EACH)
-  await untilServing(during, [SEARCH, '/version'])
-  expect(await site.follow(0, 'ls /var/lib/conclave/backups')).toContain('.backup')
-  const answers = await during.stop()
-  report('while the hub was lost', answers)
-  expect(await pidsOn('host-2')).toEqual(bystanders)
-  expect(answers.filter(({ status }) => status === 503)).toEqual([])
+function othersThan(host: number): number[] {
+  return MACHINES.filter(other => other !== host)
 }
 
-function report(phase: string, answers: readonly Answer[]): void {
-  process.stderr.write(
-    `Of ${answers.length} requests, these failed ${phase}: ${JSON.stringify(failuresIn(answers))}\n`,
-  )
+function versionsIn(answers: readonly Answer[]): string[] {
+  return [...new Set(answers.filter(({ path }) => path === '/version').map(({ body }) => body))]
+}
+
+function report(line: string): void {
+  process.stderr.write(`${line}\n`)
 }

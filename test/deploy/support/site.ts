@@ -12,8 +12,10 @@ import { SystemdMachine } from './systemd-machine.ts'
 
 /** The indexes of host-1, host-2 and host-3. */
 export const MACHINES: readonly number[] = [0, 1, 2]
-/** The host of the users, which is none of the machines. */
-export const OUTSIDE = 3
+/** A fourth machine on the private network, which runs no hub. See `addBackupServer`. */
+export const BACKUP_SERVER = 3
+/** The host of the users, which is outside the private network. */
+export const OUTSIDE = 4
 /** A machine that is sold with 2 GiB leaves about this much to its programs. */
 export const MEMORY_BYTES = 2e9
 /** The quick start's `package.json`. It has installed Conclave from a clone, which the machines lack. */
@@ -36,7 +38,8 @@ useradd --system --user-group haproxy
 systemd-tmpfiles --create haproxy.conf
 systemctl enable --now haproxy`
 
-export const nameOf = (host: number): string => `host-${host + 1}`
+export const nameOf = (host: number): string =>
+  host === BACKUP_SERVER ? 'backup-server' : `host-${host + 1}`
 
 /**
  * Three Debian machines with systemd, Node.js, Java, Maven, nftables and HAProxy, and with Conclave's tarball in `/root`.
@@ -48,7 +51,7 @@ export class Site implements AsyncDisposable {
   readonly project: Project = new Project()
   /** `boot` fills this list, and `replace` changes it. */
   readonly machines: SystemdMachine[] = []
-  readonly addresses: string[] = MACHINES.map(addressOf)
+  readonly addresses: string[] = [...[...MACHINES, BACKUP_SERVER].map(addressOf), '10.9.1.1']
   /** What each new machine gets a copy of, by its path there. */
   #copies: Readonly<Record<string, string>> = {}
   #registry = ''
@@ -68,7 +71,24 @@ export class Site implements AsyncDisposable {
       '/root/.m2/repository': realpathSync(MAVEN_REPOSITORY),
       '/usr/local/lib/node_modules/npm': npm,
     }
+    this.#plugIn(OUTSIDE)
     await Promise.all(MACHINES.map(host => this.#create(host)))
+  }
+
+  /** Boots the machine `backup-server`, where root of each present or later machine can log in with SSH. */
+  async addBackupServer(): Promise<void> {
+    await this.#create(BACKUP_SERVER)
+    const server = this.machines[BACKUP_SERVER]!
+    await server.run(`useradd --system sshd
+      ssh-keygen -t ed25519 -N '' -f /etc/ssh/ssh_host_ed25519_key
+      ssh-keygen -t ed25519 -N '' -f ~/.ssh/id_ed25519
+      cp ~/.ssh/id_ed25519.pub ~/.ssh/authorized_keys
+      echo "backup-server $(cat /etc/ssh/ssh_host_ed25519_key.pub)" >~/.ssh/known_hosts
+      touch /etc/ssh/sshd_config
+      systemctl start ssh`)
+    const keys = server.pathOf('/root/.ssh')
+    this.#copies = { ...this.#copies, '/root/.ssh': keys }
+    for (const host of MACHINES) cpSync(keys, this.machines[host]!.pathOf('/root/.ssh'), { recursive: true })
   }
 
   async #create(host: number): Promise<void> {
@@ -91,7 +111,7 @@ export class Site implements AsyncDisposable {
   }
 
   #publishNames(): void {
-    const lines = this.addresses.map((address, host) => `${address} ${nameOf(host)}\n`)
+    const lines = this.addresses.slice(0, OUTSIDE).map((address, host) => `${address} ${nameOf(host)}\n`)
     for (const machine of this.machines)
       machine.write({ '/etc/hosts': `127.0.0.1 localhost\n${lines.join('')}` })
   }
@@ -104,8 +124,13 @@ export class Site implements AsyncDisposable {
   }
 
   async switchOn(host: number): Promise<void> {
-    this.hosts.reset(host, this.addresses[host])
+    this.#plugIn(host)
     await this.machines[host]!.boot()
+  }
+
+  #plugIn(host: number): void {
+    this.hosts.reset(host, this.addresses[host])
+    this.hosts.ip(host, 'route add 10.9.0.0/16 dev cable')
   }
 
   /** Boots a new machine with the same name and an empty disk, and updates `/etc/hosts` on all machines. */

@@ -149,27 +149,30 @@ export class SystemdMachine implements AsyncDisposable {
       .map(([name, line]) => join('/sys/fs/cgroup', name, line.exec(own)![1]!, `conclave-${this.#id}`))
   }
 
-  try(script: string, user: string = 'root'): Promise<Ended> {
+  try(script: string, user: string = 'root', input: string = ''): Promise<Ended> {
     const asUser = user === 'root' ? [] : ['setpriv', '--reuid', user, '--regid', 'users', '--clear-groups']
     const home = user === 'root' ? '/root' : `/home/${user}`
     // The command counts towards the machine's memory. In cgroup v2, only a leaf group can have processes.
     const leaf =
       this.#groupFile('memory.limit_in_bytes') ?? this.#groupFile('payload/init.scope/cgroup.procs')
-    return runProcess([
-      ...(leaf === undefined ? [] : ['sh', '-ec', 'echo $$ >"$0"/cgroup.procs; exec "$@"', dirname(leaf)]),
-      'nsenter',
-      '--all',
-      '--target',
-      String(this.#init),
-      '/usr/bin/env',
-      '-i',
-      `PATH=${PATH}`,
-      `HOME=${home}`,
-      ...asUser,
-      'sh',
-      '-ec',
-      script,
-    ])
+    return runProcess(
+      [
+        ...(leaf === undefined ? [] : ['sh', '-ec', 'echo $$ >"$0"/cgroup.procs; exec "$@"', dirname(leaf)]),
+        'nsenter',
+        '--all',
+        '--target',
+        String(this.#init),
+        '/usr/bin/env',
+        '-i',
+        `PATH=${PATH}`,
+        `HOME=${home}`,
+        ...asUser,
+        'sh',
+        '-ec',
+        script,
+      ],
+      { input },
+    )
   }
 
   /** Runs a script that must succeed, and returns its standard output. */
