@@ -80,6 +80,11 @@ configs:
       listen shop
         bind :8080
         mode http
+        # Only these routes are public. Many routers would resolve /search/../gather to the internal route /gather.
+        http-request deny unless { path_beg /search/ } || { path /version }
+        http-request deny if { path_reg -i (\.|%2e){2} }
+        # Forward only the checked path, because routers parse a malformed absolute URL differently.
+        http-request set-uri %[pathq]
         balance roundrobin
         timeout connect 1s
         timeout check 5s

@@ -57,6 +57,8 @@ apiVersion: v1
 kind: Service
 metadata: { name: shop }
 spec:
+  # This Service also forwards internal routes such as /gather. Publish it only through a proxy that filters paths.
+  type: ClusterIP
   selector: { app.kubernetes.io/name: shop }
   ports:
     - { name: http, port: 80, targetPort: http, appProtocol: http }
