@@ -73,10 +73,11 @@ function lineOf(guide: string, text: string): string {
 /** The test stands in for systemd, and `/home` for the read-only `/etc`. */
 async function install(site: HubSite) {
   const unit = readText('deploy/hub/conclave-hub.service')
-  const { ExecStart, EnvironmentFile, KillMode } = variablesOf(unit)
+  const { ExecStart, KillMode } = variablesOf(unit)
   // The tests signal only the hub, as systemd does in this mode.
   expect(KillMode).toBe('mixed')
-  await site.run('hub', lineOf('production', 'tee secrets.env').replace(EnvironmentFile!, 'hub.env'))
+  const [init] = /conclave hub init.*(?= --systemd)/.exec(blockOf('production', '--systemd', '--restore'))!
+  await site.run('hub', `${init} | tee secrets.env | grep ^CONCLAVE_HUB_ >hub.env`)
   const hubEnv = { ...variablesOf(unit, 'Environment='), ...site.variablesIn('hub.env') }
   // The second port shows whether the firewall works.
   hubEnv['CONCLAVE_HUB_DASHBOARD_HOST'] = '0.0.0.0'

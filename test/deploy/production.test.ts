@@ -1,4 +1,4 @@
-import { copyFileSync, cpSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { copyFileSync, cpSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { eventually, TemporaryFolder } from '@conclave/testing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
@@ -11,8 +11,10 @@ import {
 import { readText, root } from '../architecture/repository.ts'
 import { blockOf, shell } from './support/guides.ts'
 import { HubSite, printed, type Variables } from './support/hub-site.ts'
+import { Ledger } from './support/ledger.ts'
 import { Machine, NPM } from './support/machine.ts'
 import { Sandboxes } from './support/sandboxes.ts'
+import { Site } from './support/site.ts'
 
 const SERVERS = ['zk1', 'zk2', 'zk3']
 const SLOWLY = { everyMs: 1_000, timeoutMs: 180_000 }
@@ -90,6 +92,36 @@ const UNDISTURBED = { attempt: 1, isAborted: false }
 
 const section = (text: string): string => blockOf('production', text)
 
+test(
+  'production - a single hub moves to a new machine with nothing but its backup',
+  { tags: ['root', 'debian-server', 'maven-repository'], timeout: 600_000 },
+  async () => {
+    await using site = new Site()
+    await site.boot()
+    const [old, next, application] = site.machines
+    const pointNameAt = (host: number): void => {
+      for (const machine of site.machines)
+        machine.write({ '/etc/hosts': `${site.addresses[host]} queue.internal\n` })
+    }
+    pointNameAt(0)
+    const credentials = await old!.run(`cd\n${blockOf('production', '--systemd', '--restore')}`)
+    const urls = credentials.match(/^CONCLAVE_(CONNECT|OPERATOR)=.*\n/gm)!.join('')
+    const ledger = new Ledger(application!)
+    await ledger.start(urls)
+    const saved = ledger.acknowledged
+    await old!.run(`${urls}conclave backup ~/shop.backup --connect "$CONCLAVE_OPERATOR"`)
+    copyFileSync(old!.pathOf('/root/shop.backup'), next!.pathOf('/root/shop.backup'))
+    await site.switchOff(0)
+
+    await next!.run(`cd\n${section('--restore')}`)
+    pointNameAt(1)
+    await ledger.expectComplete(saved)
+    await next!.run(`cd\n${section('systemctl restart')}`)
+    expect(await next!.run(section('journalctl'))).not.toContain('--restore')
+    await next!.run(`${urls}conclave hub secrets list --connect "$CONCLAVE_OPERATOR"`)
+  },
+)
+
 interface Week {
   readonly site: HubSite
   readonly machines: readonly Machine[]
@@ -122,9 +154,8 @@ describe("the operator's week", { tags: [releaseTag(OLD)] }, () => {
         const web = await changeVersion(week, await deploy(week, OLD), NEW)
         await openDashboards(week)
         if (machines.length === 1) {
-          await runStaging(week, web)
+          await refuseSecondHub(week)
           await readLog(week)
-          machines[0] = await restore(week, web)
         }
         await changeVersion(week, web, OLD)
       },
@@ -137,10 +168,13 @@ async function installOldRelease(machines: readonly Machine[], clone: string): P
   const [first] = machines
   const install = `npm install -g ./conclave-${OLD}.tgz\ncp '${clone}/deploy/hub/conclave-hub.service' /etc/systemd/system/`
   for (const machine of machines) await machine.follow(install)
-  if (machines.length === 1) return void (await first!.follow(section('tee secrets.env')))
-  await first!.follow('conclave hub init --peers hub1,hub2,hub3 >secrets.env')
+  const isSingle = machines.length === 1
+  const where = isSingle ? '--address queue.internal:7000' : '--peers hub1,hub2,hub3'
+  await first!.follow(`conclave hub init ${where} >secrets.env`)
   // A sandbox does not show its control group.
-  const settings = 'CONCLAVE_HUB_PEERS=hub1,hub2,hub3 CONCLAVE_HUB_MEMORY=2GB CONCLAVE_STORE_URL=/home/store'
+  const settings = isSingle
+    ? ''
+    : 'CONCLAVE_HUB_PEERS=hub1,hub2,hub3 CONCLAVE_HUB_MEMORY=2GB CONCLAVE_STORE_URL=/home/store'
   const start = `(grep ^CONCLAVE_HUB_ secrets.env; printf '%s\\n' ${settings}) >/etc/conclave-hub.env\nsystemctl enable --now conclave-hub`
   await Promise.all(machines.map(machine => machine.follow(start)))
 }
@@ -235,8 +269,7 @@ async function openDashboards(week: Week): Promise<void> {
   site.kill('laptop')
 }
 
-async function runStaging(week: Week, web: Application): Promise<void> {
-  const { site, machines } = week
+async function refuseSecondHub({ site }: Week): Promise<void> {
   for (const [port, advice] of [
     [7001, 'keep two hubs 100 apart'],
     [6999, '--dashboard-port'],
@@ -247,12 +280,6 @@ async function runStaging(week: Week, web: Application): Promise<void> {
       advice,
     )
   }
-  await machines[0]!.follow(section('tee staging.env'))
-  const staging = { ...week, secrets: site.variablesIn('staging.env') }
-  await operate(staging, 'conclave queues add trial echo --input null')
-  expect(await operate(staging, 'conclave queues list')).toMatch(/^(?![^]*shop)[^]*trial/)
-  expect(await operate(week, 'conclave queues list')).not.toContain('trial')
-  expect(await web.ask('echoLarge', 1)).toBe(true)
 }
 
 async function readLog(week: Week): Promise<void> {
@@ -273,21 +300,4 @@ async function readLog(week: Week): Promise<void> {
   )
   for (const line of (await machine.follow(section('journalctl'))).match(/.+(?=\n)/g)!)
     expect(JSON.parse(line)).toHaveProperty('time')
-}
-
-/** The new machine takes over the name, and nothing else. */
-async function restore(week: Week, web: Application): Promise<Machine> {
-  const { site, machines } = week
-  await web.ask('add', 'order', 'saved')
-  await operate(week, 'conclave backup shop.backup')
-  await machines[0]!.fail()
-  rmSync(site.volume('queue'), { recursive: true })
-  const machine = new Machine(site, 'queue')
-  for (const text of ['useradd', 'install -o', 'sed -i']) await machine.follow(section(text))
-  await web.ask('send', 'saved', 'paid', 7)
-  expect(await web.ask('result', 'saved')).toEqual(['saved', 'packed', 7])
-  await machine.follow('systemctl restart conclave-hub')
-  expect(await machine.follow(section('journalctl'))).not.toContain('--restore')
-  expect(await web.ask('echoLarge', 1)).toBe(true)
-  return machine
 }

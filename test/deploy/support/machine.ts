@@ -16,7 +16,7 @@ export const NPM = {
 
 /**
  * A host whose root follows a guide. It has only the Conclave that `npm install -g` gives it. This class stands in for
- * systemd and `useradd`, and a folder for `/etc`. Each service has its own pid namespace.
+ * systemd, and a folder for `/etc`. Each service has its own pid namespace.
  */
 export class Machine {
   static readonly PATH = '/var/tmp/usr/bin:/node:/usr/bin:/bin'
@@ -39,22 +39,13 @@ export class Machine {
     return output
   }
 
-  async fail(): Promise<void> {
-    this.#site.kill(this.#host)
-    await Promise.all([...this.#services.values()].map(service => service.ended))
-  }
-
   async #run(line: string): Promise<string> {
-    if (line === 'useradd --system conclave') return ''
     if (line.startsWith('curl ')) return this.#site.run(this.#host, line)
     const [, unit] = /^systemctl (?:enable --now|restart) (\S+)$/.exec(line) ?? []
     if (unit !== undefined) return this.#restart(unit).then(() => '')
     const [, logged] = /^journalctl -u (\S+)/.exec(line) ?? []
     if (logged !== undefined) return this.#services.get(logged)!.stderr
-    // The value of a variable is a path for the service, which sees the folder as `/var/tmp`.
-    const script = line
-      .replaceAll(/(?<=[ >])\/(?:var\/tmp\/|(?=etc\/))/g, `${this.#folder}/`)
-      .replace('-o conclave', '-o 1000')
+    const script = line.replaceAll(/(?<=[ >])\/(?=etc\/)/g, `${this.#folder}/`)
     const prefix = join(this.#folder, 'usr')
     const env = { ...NPM, npm_config_prefix: prefix, PATH: `${prefix}/bin:${process.env['PATH']}` }
     return shell(script, { cwd: this.#site.volume('home'), env })
