@@ -3,6 +3,7 @@
 // time until a new job has its result, because the role of the leader waits for the session timeout.
 // The part `hubs` lets one of three hubs fail, and the part `workers` loses the workers of hubs.
 // The part `networks` loses a host behind firewalls, and with silent DNS. The part `service` calls the leader of a user's service.
+// The part `machines` switches off one of three machines, each with a hub and replicas of a service.
 
 import { fileURLToPath } from 'node:url'
 import { connectCluster, type Cluster } from '@conclave/cluster'
@@ -20,6 +21,7 @@ import { RunningTask } from './cluster/running-task.ts'
 import { measureThreeHubs } from './hub/failover.ts'
 import { measureLostWorkers } from './hub/lost-workers.ts'
 import { measureNetworks } from './hub/networks.ts'
+import { measureMachines } from './machines/failover.ts'
 import { measureService } from './service/failover.ts'
 
 const NODES = 4
@@ -28,7 +30,7 @@ const CLUSTER = 'bench'
 const ELECTION = '/bench-election'
 const programOf = (name: string): string => fileURLToPath(new URL(`./cluster/${name}.js`, import.meta.url))
 const { parts, kills, rounds } = readArguments('npm run bench -- failover', {
-  parts: new Choice(['nodes', 'hubs', 'networks', 'workers', 'service']),
+  parts: new Choice(['nodes', 'hubs', 'networks', 'workers', 'service', 'machines']),
   kills: 20,
   rounds: 5,
 })
@@ -39,6 +41,7 @@ else {
   if (parts.includes('nodes')) await measureOn('Apache ZooKeeper', await ApacheZooKeeper.start())
   if (parts.includes('hubs')) await measureThreeHubs(rounds)
   if (parts.includes('networks')) await measureNetworks(rounds)
+  if (parts.includes('machines')) await measureMachines(rounds)
 }
 if (parts.includes('workers')) await measureLostWorkers(rounds, findZooKeeper() !== undefined)
 if (parts.includes('service')) await measureService(rounds)
