@@ -13,7 +13,7 @@ export type { HealerDecision, HealerOptions } from './agent/supervisor/healer-ma
 export type { NodeCommand, NodeExit, NodeProgram } from './agent/process/node-process.ts'
 export { agentChannel, tellAgent, type AgentChannel } from './agent/agent-channel.ts'
 export type { BackupOptions } from './operations/backup/back-up.ts'
-export { leaveDefaultStore, storelessDemandsOf, type StorelessDemand } from './operations/default-store.ts'
+export { leaveDefaultStore, storelessDemandsOf, type StorelessDemand } from './connect/default-store.ts'
 export { checkBackup, checkHubBackup } from './operations/backup/check-backup.ts'
 export { readBackupTime, recordBackup } from './operations/backup/last-backup.ts'
 export { BACKUP_PART_BYTES, type BackupInfo } from './operations/backup/backup-records.ts'

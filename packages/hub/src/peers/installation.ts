@@ -26,6 +26,7 @@ export class PeerInstallation {
     this.#talk = new PeerTalk(peers, self, parseSecrets(secret))
   }
 
+  /** Checks that each peer's name resolves to a usable address. */
   async checkNames(): Promise<void> {
     const { self, others } = this.#talk
     for (const { host } of [self, ...others]) {
@@ -111,6 +112,7 @@ export class PeerInstallation {
       )
   }
 
+  /** Asks all three hubs how far the start of this machine's hub has come. */
   async pollStart(): Promise<StartVerdict> {
     const [own, ...others] = await this.#askAll()
     return judgeStart(own!, others, this.#hasSeenBoth)

@@ -124,7 +124,7 @@ export class TermStore implements TermObjects, Duty {
 
   get #howToAddStore(): string {
     if (this.#options.store?.isPeer !== true) return "see 'conclave store set'"
-    return this.#setting === undefined
+    return this.#setting === undefined || this.#setting.awaitsUrl === true
       ? "start the hubs with --store URL, or run 'conclave store set URL'"
       : "run 'conclave store set URL', because --store has no effect after 'conclave store off'"
   }

@@ -4,7 +4,7 @@ import { print } from '../../terminal/line-writer.ts'
 
 export function hubJoinCommand(): Command {
   return new Command('join')
-    .description("add this machine to three hubs, with the token from 'conclave hub init --peers --systemd'")
+    .description("add this machine to three hubs, with the token that 'conclave hub init' has printed")
     .option(
       '--systemd',
       "run the hub as a systemd unit, now and at every boot; needs root (default: print the hub's environment variables)",

@@ -2,7 +2,7 @@
 
 import { createHash } from 'node:crypto'
 import { deflateRawSync, inflateRawSync } from 'node:zlib'
-import { acceptFormat, UsageError } from '@conclave/core'
+import { acceptFormat, parseJson, UsageError } from '@conclave/core'
 import { SECRET_VARIABLE } from '@conclave/hub/peers'
 import { ACCESS_VARIABLE, KEY_VARIABLE, PEERS_VARIABLE, STORE_VARIABLE, type Variables } from '../options.ts'
 
@@ -50,7 +50,7 @@ export function parseToken(text: string): Variables {
 function decode(data: string): Variables {
   try {
     const json = inflateRawSync(Buffer.from(data, 'base64url'), { maxOutputLength: MAX_TOKEN_BYTES })
-    return sharedOf(JSON.parse(json.toString()) as Variables)
+    return sharedOf(parseJson(json) as Variables)
   } catch {
     return {}
   }
