@@ -80,7 +80,7 @@ export async function preparePeer(
 
   const install = async (): Promise<void> => {
     await asUser(provideDataFolder(hub), async () => {
-      // Neither a permission nor a backup may pass from one cluster to the next.
+      // Remove another cluster's staged backup and founding permission, because this hub would act on them.
       const isOtherCluster = variables[SECRET_VARIABLE] !== hub.variables[SECRET_VARIABLE]
       if (isOtherCluster) rmSync(stagedBackupOf(hub.dataDir), { force: true })
       if (isOtherCluster || permitsFounding) await new PeerFolder(hub.dataDir).setPermission(permitsFounding)
