@@ -47,6 +47,7 @@ const LAYERS = [
   'schedules',
   'partitions',
   'operations/fleet',
+  'operations/problems',
   'operations/repair',
   'operations/observe',
   'operations/backup',

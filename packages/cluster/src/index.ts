@@ -164,6 +164,13 @@ export { TaskDeadlockError } from './base/tasks/task-wait.ts'
 export { inspectTaskModule } from './run/inspect-module.ts'
 export type { LoadedCode } from './run/task-code.ts'
 export { jobPhaseOf, type JobPhase } from './operations/observe/job-phase.ts'
+export { findProblemGroups, findProblems } from './operations/problems/find-problems.ts'
+export {
+  subjectOf,
+  type Problem,
+  type ProblemFacts,
+  type ProblemGroup,
+} from './operations/problems/problem.ts'
 export { findMixedCode, type MixedCode } from './operations/observe/mixed-code.ts'
 export { storeHealthOf, type StoreHealth, type StoreProblem } from './operations/observe/store-health.ts'
 export { TaskModuleError } from './run/task-module-error.ts'

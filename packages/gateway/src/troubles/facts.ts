@@ -30,5 +30,5 @@ export interface Facts extends Pick<
   readonly queues?: readonly QueueStats[] | 'unserved' | undefined
 }
 
-/** Looks for one kind of trouble. It sums up all cases, so the list of troubles is short in any cluster. */
-export type Finder = (facts: Facts) => Trouble | undefined
+/** Returns at most one trouble of each kind, which sums up all cases, so the list of troubles is short in any cluster. */
+export type Finder = (facts: Facts) => Trouble | Trouble[] | undefined

@@ -1,21 +1,17 @@
 import type { Trouble } from '../contract/troubles.ts'
+import { applicationTroubles } from './application-troubles.ts'
 import type { Facts, Finder } from './facts.ts'
 import { hubUnhealthy, noSpareHub } from './hub-troubles.ts'
 import { NODE_FINDERS, noLeader } from './node-troubles.ts'
-import { programFailing } from './program-troubles.ts'
 import { deadLetters, queueFull, queueStalled, queuesUnserved } from './queue-troubles.ts'
 import { outage, serverDown } from './server-troubles.ts'
-import { serviceLeaderless, serviceUnreachable, shardsOwnerless } from './service-troubles.ts'
 import { STORE_FINDERS } from './store-troubles.ts'
 import { deadlock, jobStalled, tasksFailed } from './work-troubles.ts'
 
 /** The most urgent first. A new kind of trouble needs a finder here, and a name in `TroubleKind`. */
 const FINDERS: readonly Finder[] = [
   noLeader,
-  programFailing,
-  serviceLeaderless,
-  shardsOwnerless,
-  serviceUnreachable,
+  applicationTroubles,
   serverDown,
   noSpareHub,
   hubUnhealthy,

@@ -1,4 +1,4 @@
-import type { AgentInfo, ClusterStatus, ProgramInfo } from '@conclave/cluster'
+import type { AgentInfo, ClusterStatus, Problem, ProgramInfo } from '@conclave/cluster'
 import { count } from './output.ts'
 import { paint, type Shown } from './shown.ts'
 import { formatTable, type Column } from './table.ts'
@@ -17,7 +17,7 @@ const COLUMNS: readonly Column<ProgramInfo>[] = [
   { title: 'RELEASE', text: releaseOf },
 ]
 
-export function nameOfProgram({ name }: ProgramInfo): string {
+export function nameOfProgram({ name }: Pick<ProgramInfo, 'name'>): string {
   return name ?? '(unnamed)'
 }
 
@@ -36,7 +36,10 @@ export function ownProgramsOf({
 }
 
 /** The lines for `status`. */
-export function describePrograms(programs: readonly ProgramInfo[]): readonly (Shown | string)[] {
+export function describePrograms(
+  programs: readonly ProgramInfo[],
+  problems: readonly Problem[],
+): readonly (Shown | string)[] {
   return programs.flatMap(program => {
     const { name, target, ready, desired, restarts, cpu } = program
     const parts = [
@@ -49,31 +52,35 @@ export function describePrograms(programs: readonly ProgramInfo[]): readonly (Sh
         : [`target ${[...new Set([target.min, target.max])].join(' to ')}`]),
       ...(program.releases === undefined ? [] : [`release ${releaseOf(program)}`]),
     ]
-    return [parts.join('  '), ...notesOf(program, '    ')]
+    return [parts.join('  '), ...notesOf(program, problems, '    ')]
   })
 }
 
 /** The lines for `top`. */
 export function programTable(
   programs: readonly ProgramInfo[],
+  problems: readonly Problem[],
   maxWidth: number = Infinity,
 ): readonly Shown[] {
   return [
     formatTable(COLUMNS, programs, { maxWidth }),
-    ...programs.flatMap(each => notesOf(each, `${nameOfProgram(each)}: `)),
+    ...programs.flatMap(each => notesOf(each, problems, `${nameOfProgram(each)}: `)),
   ]
 }
 
-/** The program's problem, the progress of its restart, its mixed releases, and each replica that is unready or on trial. */
+/** The program's problems, the progress of its restart, its mixed releases, and each replica that is unready or on trial. */
 function notesOf(
-  { problem, rollout, releases = [], notReady = [] }: ProgramInfo,
+  { name, rollout, releases = [], notReady = [] }: ProgramInfo,
+  problems: readonly Problem[],
   prefix: string,
 ): readonly Shown[] {
   const progress =
     rollout &&
     `restart ${rollout.restartId.slice(0, 8)} has ${rollout.phase === 'rollingBack' ? 'rolled back' : 'replaced'} ${rollout.replaced} of ${rollout.total}`
   return [
-    ...(problem === undefined ? [] : [paint(prefix + problem, 'bad')]),
+    ...problems
+      .filter(each => each.scope === 'program' && each.name === name)
+      .map(({ message }) => paint(prefix + message, 'bad')),
     ...(progress === undefined ? [] : [paint(prefix + progress, 'news')]),
     ...(releases.length > 1 ? releases : []).map(({ replicas, hosts, label }) =>
       paint(`${prefix}${label}  ${count(replicas, 'replica')} on ${hosts.join(', ')}`, 'news'),

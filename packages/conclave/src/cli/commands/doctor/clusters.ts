@@ -5,17 +5,16 @@ import {
   storeHealthOf,
   type ClusterOptions,
   type Damage,
-  type ProgramInfo,
   type WorkerInfo,
 } from '@conclave/cluster'
 import { formatEndpoint, forShell, messageOf } from '@conclave/core'
 import { connectCluster, storeOptionsOf } from '../../../api/connect.ts'
 import { LiveNodes } from '../../connecting/live-nodes.ts'
-import { nameOfProgram } from '../../terminal/describe-programs.ts'
 import { declareDeadLine, describeAbsence } from '../../terminal/output.ts'
 import type { Examination } from './examination.ts'
 import type { Finding } from './finding.ts'
 import { hubFindings } from './hub-findings.ts'
+import { problemFindings } from './problem-findings.ts'
 import { askStore, storeFindings } from './store-findings.ts'
 
 /** Even a busy node accepts a link within this time. */
@@ -49,7 +48,7 @@ export async function examineClusters(
     findings.push(
       ...hubFindings(name, live.status.hubs),
       ...live.status.workers.flatMap(worker => workerFindings(name, worker)),
-      ...(live.status.programs ?? []).flatMap(program => programFindings(name, program)),
+      ...problemFindings(live.status, name),
       ...silenceFindings(live),
       ...storeFindings(name, storeHealthOf(live.reports)),
     )
@@ -89,20 +88,6 @@ function workerFindings(
       where: formatEndpoint({ host: address, port }),
       problem: `The leader of cluster ${cluster} cannot reach node ${nodeId} there: ${unreachable}.${since}`,
       advice: OPEN_THE_PORT,
-    },
-  ]
-}
-
-function programFindings(cluster: string, program: ProgramInfo): readonly Finding[] {
-  const { ready, desired, problem } = program
-  if (problem === undefined) return []
-  return [
-    {
-      check: 'program',
-      where: nameOfProgram(program),
-      problem: `This program of cluster ${cluster} has ${ready} of ${desired} replicas ready: ${problem}.`,
-      advice:
-        "Check that 'conclave up' runs on its hosts, and read its output. Deploy a fix with 'conclave restart'.",
     },
   ]
 }

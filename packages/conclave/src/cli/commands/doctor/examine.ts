@@ -9,6 +9,7 @@ import { examineClusters } from './clusters.ts'
 import { examineDisk } from './disk-space.ts'
 import { merge, type Examination } from './examination.ts'
 import type { Finding } from './finding.ts'
+import { examineServices } from './problem-findings.ts'
 import { examineRegistries } from './registries.ts'
 import {
   hiddenSettings,
@@ -20,7 +21,6 @@ import {
   type ObservedServer,
 } from './server-findings.ts'
 import { ANSWER_TIMEOUT_MS, observeServer, observeWatchers } from './servers.ts'
-import { examineServices } from './service-findings.ts'
 import { observeTree } from './tree.ts'
 import { mayHaveHerd, znodeFindings } from './znode-findings.ts'
 import { chrootOf, serversOf } from '../../connecting/servers-of.ts'

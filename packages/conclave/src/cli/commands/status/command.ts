@@ -3,6 +3,7 @@ import type {
   LeaderInfo,
   MixedCode,
   NodeReport,
+  Problem,
   QueueStats,
   ServedQueue,
   SingleCopies,
@@ -90,9 +91,12 @@ async function status(options: StatusOptions, command: Command): Promise<void> {
       singleCopies: await singleCopiesOf(cluster, live),
     }
     const isLeaderReached = !live.silent.includes(now.leader?.nodeId ?? '')
+    const { findProblems } = await import('@conclave/cluster')
     const output = await LineWriter.open(undefined)
     await output.write(
-      options.json ? toJson({ ...now, jobs: now.jobs.map(withoutCounts) }) : describe(now, isLeaderReached),
+      options.json
+        ? toJson({ ...now, jobs: now.jobs.map(withoutCounts) })
+        : describe(now, findProblems(now), isLeaderReached),
     )
     await output.end()
   })
@@ -116,7 +120,7 @@ async function statusOf(live: LiveNodes, queues: LiveStatus['queues']): Promise<
   }
 }
 
-function describe(status: LiveStatus, isLeaderReached: boolean): Shown {
+function describe(status: LiveStatus, problems: readonly Problem[], isLeaderReached: boolean): Shown {
   const { cluster, leader, workers, agents, target, drained, partitions, jobs } = status
   const unnamed = agents.filter(({ program }) => program === undefined)
   const lines = [
@@ -146,7 +150,7 @@ function describe(status: LiveStatus, isLeaderReached: boolean): Shown {
     ...(status.downgradeObstacles ?? []).map(
       obstacle => shown`  ${paint(`a leader of 0.3.0 would serve no queue: ${obstacle}`, 'bad')}`,
     ),
-    ...describePrograms(ownProgramsOf(status)),
+    ...describePrograms(ownProgramsOf(status), problems),
     ...describeAgents(agents),
     ...(target === null ? [] : [`target   ${describeTarget(target, nounFor(unnamed))}`]),
     ...drained.map(({ name, isEmpty }) => `drained  ${name}  ${isEmpty ? 'empty' : 'its tasks are ending'}`),
@@ -155,7 +159,7 @@ function describe(status: LiveStatus, isLeaderReached: boolean): Shown {
       : [`partitions ${partitions.length}`, ...describePartitions(partitions)]),
     ...describeElections(status),
     ...describeShards(status.shards),
-    ...describeServiceProblems(status.serviceProblems),
+    ...describeServiceProblems(problems),
     `jobs     ${jobs.length}`,
     ...jobs.flatMap(job => [
       shown`  ${job.id}  ${job.task}  ${describeJob(job)}`,

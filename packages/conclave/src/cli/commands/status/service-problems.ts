@@ -1,4 +1,5 @@
 import type { ZooKeeper } from '@conclave/client'
+import type { Problem } from '@conclave/cluster'
 import type { ServiceProblem } from '@conclave/discovery'
 import { paint, shown, type Shown } from '../../terminal/shown.ts'
 
@@ -12,6 +13,8 @@ export async function listServiceProblems(zk: ZooKeeper, signal?: AbortSignal): 
   return problems.map(problem => ({ ...problem, message: describeServiceProblem(problem) }))
 }
 
-export function describeServiceProblems(problems: readonly DescribedProblem[] = []): readonly Shown[] {
-  return problems.map(({ service, message }) => shown`service  ${service}  ${paint(message, 'bad')}`)
+export function describeServiceProblems(problems: readonly Problem[]): readonly Shown[] {
+  return problems
+    .filter(({ scope }) => scope === 'service')
+    .map(({ name, message }) => shown`service  ${name!}  ${paint(message, 'bad')}`)
 }

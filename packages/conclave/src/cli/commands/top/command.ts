@@ -79,15 +79,16 @@ Example:
 async function top(options: TopValues, command: Command): Promise<void> {
   await withCluster(options, command, async (cluster, signal) => {
     await using live = await LiveNodes.observe(cluster, signal)
+    const { findProblems, jobPhaseOf } = await import('@conclave/cluster')
     if (options.json === true || !process.stdout.isTTY) {
       const programs = options.json === true ? [] : ownProgramsOf(live.status)
       if (live.reports.length > 0 || programs.length === 0)
         await printRows(columnsOf(live.reports), live.reports, { ...options, whenEmpty: NO_NODES })
-      if (programs.length > 0) await print(joinShown(['', ...programTable(programs)], '\n'))
+      if (programs.length > 0)
+        await print(joinShown(['', ...programTable(programs, findProblems({ programs }))], '\n'))
       if (options.json !== true) for (const line of absencesOf(live)) say(line)
       return
     }
-    const { jobPhaseOf } = await import('@conclave/cluster')
     const draw = (): void => {
       const { reports, status, inOffice } = live
       const { leader, jobs } = status
@@ -99,7 +100,10 @@ async function top(options: TopValues, command: Command): Promise<void> {
       const table = formatTable(columnsOf(reports), reports, { maxWidth: process.stdout.columns })
       const notes = absencesOf(live).map(line => paint(line, 'bad'))
       const programs = ownProgramsOf(status)
-      const above = programs.length === 0 ? [] : [...programTable(programs, process.stdout.columns), '']
+      const above =
+        programs.length === 0
+          ? []
+          : [...programTable(programs, findProblems({ programs }), process.stdout.columns), '']
       // Clear the screen from the top, so that the table stays in its place.
       process.stdout.write(
         shown`\u001b[H\u001b[J${head}\n\n${joinShown([...above, table, ...notes], '\n')}\n`.escaped,

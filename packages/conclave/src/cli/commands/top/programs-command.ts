@@ -23,6 +23,7 @@ async function showPrograms(command: Command): Promise<void> {
     const { programs = [] } = await cluster.status()
     if (options.json === true) return print(toJson(programs))
     if (programs.length === 0) return say("No program runs. Start one with 'conclave up'.")
-    await print(joinShown(programTable(programs), '\n'))
+    const { findProblems } = await import('@conclave/cluster')
+    await print(joinShown(programTable(programs, findProblems({ programs })), '\n'))
   })
 }
