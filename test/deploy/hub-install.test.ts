@@ -213,7 +213,7 @@ test(
       await one.run('systemctl stop conclave-hub')
       expect(await initAndJoin()).toMatchObject({ code: 0, stderr: expect.stringContaining('is ready') })
       await untilRedundant(two, operator + also)
-      expect(await one.run('find /var/lib/conclave -user root')).toBe('')
+      expect(await one.run('ls -lAR /var/lib/conclave')).not.toContain(' root ')
       await one.run(cancel)
       await eventually(
         async () =>
