@@ -27,8 +27,8 @@ const packages = fileURLToPath(new URL('../packages', import.meta.url))
 const server = join(packages, 'server', 'dist')
 const conclave = join(packages, 'conclave', 'dist')
 
-/** The bundles of these packages have chunks. `cluster` loads the code of a node on demand, and `server` its pages. */
-const SPLIT_LIBRARIES = ['conclave', 'cluster', 'hub', 'launcher', 'server']
+/** The bundles of these packages have chunks. `cluster` loads the code of a node on demand, `server` its pages, and `supervisor` its proxy. */
+const SPLIT_LIBRARIES = ['conclave', 'cluster', 'hub', 'launcher', 'server', 'supervisor']
 
 const shared = { write: false, bundle: true, platform: 'node', target: 'node20.19', logLevel: 'warning' }
 
@@ -46,7 +46,7 @@ const commonJs = {
 
 /** The packages that the daily commands usually load. */
 const DAILY_PACKAGES =
-  /^(@conclave\/(client|cluster|core|discovery|launcher|protocol|recipes)|commander|croner)$/
+  /^(@conclave\/(client|cluster|core|discovery|launcher|protocol|recipes|supervisor)|commander|croner)$/
 
 const onlyDailyPackages = {
   name: 'only-daily-packages',
@@ -84,7 +84,6 @@ const PROGRAMS = new Map([
         entryPoints: [
           'bin.js',
           'api/local-cluster/node-main.js',
-          'api/stable-port/proxy-thread.js',
           'cli/ecosystem/evaluate.js',
           'cli/guard/guard.js',
           // The system tests call `main` many times in one process.
@@ -184,6 +183,8 @@ function threadBuilds() {
 function furtherEntries(name) {
   if (name === 'cluster')
     return { 'bundle-node-thread': join(packages, 'cluster', 'dist', 'node', 'node-thread.js') }
+  if (name === 'supervisor')
+    return { 'bundle-proxy-thread': join(packages, name, 'dist', 'proxy', 'proxy-thread.js') }
   const [topics, folder] =
     name === 'conclave'
       ? [

@@ -23,10 +23,10 @@ const STARTED = [
   'conclave/dist/program/guard.js',
   'conclave/dist/program/lesson-instance.js',
   'conclave/dist/program/node-main.js',
-  'conclave/dist/program/proxy-thread.js',
   'server/dist/program/bin.cjs',
   'server/dist/program/log-worker.js',
   'server/dist/storage/log-thread/log-worker.js',
+  'supervisor/dist/bundle-proxy-thread.js',
 ]
 
 /** The declarations have the doc comments, and the package has no source maps. */

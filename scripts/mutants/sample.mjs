@@ -19,7 +19,7 @@ export const AREAS = {
   supervisor: ['replica', 'rollout', 'release', 'supervisor']
     .map(name => `${name}-machine`)
     .concat('replacement', 'repairs', 'leader-trial')
-    .map(name => `cluster/src/agent/supervisor/${name}.ts`),
+    .map(name => `supervisor/src/machines/${name}.ts`),
   access: ['core/src/platform/access', 'gateway/src/http/access.ts', 'gateway/src/http/scopes.ts'],
 }
 /** It has no mutants, but its loop must end with a failed run. Otherwise each such run costs a new process. */

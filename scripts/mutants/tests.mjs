@@ -12,7 +12,7 @@ const FOLDERS = {
 }
 /** The tests of an area, by their paths. Other tests of the cluster count if they use queues. */
 const OF_AREA =
-  /queue|test\/agent\/|dispatch|permit|lease|pauses|tenure|absent|precedence|interruptions|backup|handlers|\/store\b|\/access[/.]|block-watch|port-calls|work-options|gateway\/(scopes|other-users|tls)/
+  /queue|test\/agent\/|supervisor\/test\/machines|dispatch|permit|lease|pauses|tenure|absent|precedence|interruptions|backup|handlers|\/store\b|\/access[/.]|block-watch|port-calls|work-options|gateway\/(scopes|other-users|tls)/
 const USES_QUEUES = /\.queues?\b|\/queues\/|\/steps\/|\/model\/|durable: true/
 /** The unit tests run in rounds, up to these CPU times. So the slow tests get only the mutants that the fast tests miss. */
 const ROUNDS_MS = [100, 400, 1_500, Infinity]

@@ -17,7 +17,7 @@ const JOURNAL = 'cluster/base/tasks/journal-entry'
 const LOG = 'cluster/base/tasks/attempt-log'
 const EVENTS = 'cluster/run/recent-logs'
 const SERVER = 'server/server-options'
-const PORT = 'conclave/api/stable-port/proxy-server'
+const PORT = 'supervisor/proxy/proxy-server'
 const STORE = 'registry/consul/store/key-writes'
 const INLINE = 'cluster/storage/values/value-reference MAX_INLINE_BYTES'
 const SEGMENT = 'cluster/base/znodes/segment MAX_VALUE_BYTES'
@@ -90,9 +90,9 @@ const ROWS: Readonly<Record<string, readonly Source[]>> = {
   'keys examined to count usable slots': ['cluster/queues/admin/usable-slots MAX_COUNTED_KEYS'],
   '`scale` target': ['cluster/operations/fleet/fleet-control MAX_NODES'],
 
-  'time for a replica to become ready': ['cluster/agent/supervisor/readiness DEFAULT_START_TIMEOUT_MS'],
+  'time for a replica to become ready': ['supervisor/machines/readiness DEFAULT_START_TIMEOUT_MS'],
   'time for a replica to shut down': [
-    () => Math.max(...valuesOf('cluster/agent/supervisor/replica-machine graceMs')),
+    () => Math.max(...valuesOf('supervisor/machines/replica-machine graceMs')),
   ],
   'time to evaluate an ecosystem file': ['conclave/cli/ecosystem/load-file EVALUATION_TIMEOUT_MS'],
   'output that `logs` keeps per replica; of its last crash': ['PLACE', 'CRASH'].map(
@@ -102,7 +102,7 @@ const ROWS: Readonly<Record<string, readonly Source[]>> = {
   'pending requests per replica': [`${PORT} maxPendingRequests`],
   'connections to a stable port': [`${PORT} maxConnections`],
   'idle time of a connection to a stable port': [`${PORT} idleTimeoutMs`],
-  "size of a response's headers": ['conclave/api/stable-port/response-parser MAX_HEAD_BYTES'],
+  "size of a response's headers": ['supervisor/proxy/response-parser MAX_HEAD_BYTES'],
 
   'time for a call between replicas': ['discovery/service/connected-service FETCH_TIMEOUT_MS'],
   'shards per service': ['discovery/shards/shard-key MAX_SHARDS'],

@@ -1,16 +1,28 @@
+export {
+  describeRelease,
+  USAGE_EXIT_CODE,
+  type AgentEvents,
+  type AgentNode,
+  type Conventions,
+  type CopyInfo,
+  type HealerDecision,
+  type HealerOptions,
+  type NodeCommand,
+  type NodeExit,
+  type NodeProgram,
+  type OutputTap,
+  type ProgramHealth,
+  type Recipe,
+  type RecipeSource,
+  type ReleaseInfo,
+  type RolloutInfo,
+  type StablePortOptions,
+} from '@conclave/supervisor'
 export * from './agent/agent.ts'
-export type * from './agent/agent-events.ts'
 export type { AgentOptions, AgentSettings, CommandAgentOptions } from './agent/agent-options.ts'
 export type { ClusterRestartOptions } from './operations/fleet/restart-fleet.ts'
 export type { AgentRestartOptions } from './operations/fleet/restart-request.ts'
-export { provideAgentParts, type RecipeSource } from './agent/agent-options.ts'
-export type { OutputTap } from './agent/process/labelled-output.ts'
-export type { Conventions, Recipe } from './agent/supervisor/release.ts'
-export type { CopyInfo, ReleaseInfo, RolloutInfo } from './base/members/agent-record.ts'
-export { describeRelease, type RunningRelease } from './operations/fleet/releases.ts'
-export { USAGE_EXIT_CODE } from './agent/agent-messages.ts'
-export type { HealerDecision, HealerOptions } from './agent/supervisor/healer-machine.ts'
-export type { NodeCommand, NodeExit, NodeProgram } from './agent/process/node-process.ts'
+export { type RunningRelease } from './operations/fleet/releases.ts'
 export { agentChannel, tellAgent, type AgentChannel } from './agent/agent-channel.ts'
 export type { BackupOptions } from './operations/backup/back-up.ts'
 export { leaveDefaultStore, storelessDemandsOf, type StorelessDemand } from './connect/default-store.ts'
@@ -184,8 +196,6 @@ export type { StoreKeeping } from './storage/store/store-keeping.ts'
 export type { ValueStore } from './storage/values/value-store.ts'
 export type { WorkerPayload } from './base/members/worker-payload.ts'
 export * from './deprecated.ts'
-export type { OpenStablePort, StablePort, StablePortEvent, StablePortOptions } from './agent/stable-port.ts'
-export type { ProgramHealth } from './base/members/agent-record.ts'
 export type { ScaleOptions } from './operations/fleet/fleet-control.ts'
 export type { ProgramInfo } from './operations/fleet/programs.ts'
 export { replicaConditionOf } from './operations/fleet/replica-condition.ts'

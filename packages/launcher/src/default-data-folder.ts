@@ -1,8 +1,7 @@
 import { createHash } from 'node:crypto'
 import { existsSync, readFileSync, realpathSync, symlinkSync } from 'node:fs'
-import { homedir } from 'node:os'
 import { basename, dirname, join, resolve } from 'node:path'
-import { warnOnce } from '@conclave/core'
+import { userDataFolder, warnOnce } from '@conclave/core'
 
 /**
  * The default data folder of a project's embedded server. It is below the user's data directory (`XDG_DATA_HOME`, by
@@ -49,11 +48,6 @@ function link(name: string, folder: string): string {
     // Another process was faster, or the file system has no links.
   }
   return folder
-}
-
-/** The folder with this user's data for all projects. @internal */
-export function userDataFolder(env: NodeJS.ProcessEnv = process.env): string {
-  return join(env.XDG_DATA_HOME || join(homedir(), '.local', 'share'), 'conclave')
 }
 
 function projectFolder(from: string): string {

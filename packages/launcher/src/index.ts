@@ -1,7 +1,7 @@
 // Every command and every program of a user loads this entry point. So what needs `@conclave/server` or a library at once belongs
 // in `apache.ts`.
 
-export { defaultDataFolder, userDataFolder } from './default-data-folder.ts'
+export { defaultDataFolder } from './default-data-folder.ts'
 export { defaultStoreOf } from './default-store.ts'
 export { EmbeddedEngine } from './embedded-engine.ts'
 export { EmbeddedServerError } from './embedded-server-error.ts'

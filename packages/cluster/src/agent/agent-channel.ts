@@ -1,7 +1,10 @@
-import type { SessionCredentials } from '@conclave/client'
-import { ALIVE_MS, nodeClock, reportToAgent } from '@conclave/core'
+import type { OpenedSession, SessionCredentials } from '@conclave/client'
+import { ALIVE_MS, nodeClock, reportToAgent, type ReplicaReport, type SessionReport } from '@conclave/core'
+import { AGENT_ENVIRONMENT_VARIABLE, wrapAgentMessage } from '@conclave/supervisor'
 import { shareSession } from '../base/members/member-process.ts'
-import { AGENT_ENVIRONMENT_VARIABLE, wrapAgentMessage, type AgentMessage } from './agent-messages.ts'
+
+/** A `ReplicaReport` whose connection options have their type. */
+type AgentMessage = Exclude<ReplicaReport, SessionReport> | OpenedSession
 
 /** The node's side of the channel to its agent. */
 export interface AgentChannel {

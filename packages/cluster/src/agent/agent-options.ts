@@ -1,12 +1,17 @@
 import { checkOptions, UsageError, type OptionNames } from '@conclave/core'
 import type { HealthOptions } from '@conclave/discovery'
+import {
+  checkStablePort,
+  type HealerOptions,
+  type NodeCommand,
+  type NodeProgram,
+  type OpenStablePort,
+  type OutputTap,
+  type RecipeSource,
+  type StablePortOptions,
+} from '@conclave/supervisor'
 import { checkProgramName } from '../base/znodes/program-records.ts'
 import type { ClusterOptions } from '../connect/options.ts'
-import type { HealerOptions } from './supervisor/healer-machine.ts'
-import type { Recipe } from './supervisor/release.ts'
-import type { OutputTap } from './process/labelled-output.ts'
-import type { NodeCommand, NodeProgram } from './process/node-process.ts'
-import { checkStablePort, type OpenStablePort, type StablePortOptions } from './stable-port.ts'
 
 /** The options of every agent. The connection options apply to the agent's own session. */
 export interface AgentSettings extends ClusterOptions {
@@ -59,21 +64,8 @@ export interface AgentSettings extends ClusterOptions {
   /** Returns a further reader for the labelled output of a new replica. @internal */
   readonly tapOutput?:
     ((replica: { readonly place: number; readonly pid: number | undefined }) => OutputTap) | undefined
-  /** The package `conclave` provides the proxy. @internal */
+  /** Replaces the way in which `listen` is opened. @internal */
   readonly openStablePort?: OpenStablePort | undefined
-}
-
-/** @internal */
-export interface RecipeSource {
-  readonly first: Recipe
-  /**
-   * Reads the files again, and rejects if they are broken. `relocate` gets the real path of each file, and returns the path to read
-   * instead.
-   */
-  read(options: {
-    readonly relocate: (path: string) => string
-    readonly warn: (warning: string) => void
-  }): Promise<Recipe>
 }
 
 /** The options of an agent that runs a JavaScript module. */
@@ -148,26 +140,5 @@ export function checkAgentOptions(options: Partial<AgentOptions & CommandAgentOp
     throw new UsageError(`maxMemoryBytes is ${maxMemoryBytes}; it must be a number of bytes from 1 MB`)
   if (maxMemoryBytes !== undefined && process.platform === 'win32')
     throw new UsageError('a memory limit needs Linux or macOS')
-  if (listen === undefined) return
-  checkStablePort(listen)
-  if (stablePortOpenerOf(options) === undefined)
-    throw new UsageError("listen needs the Agent of the package 'conclave'")
-}
-
-/** What only the package `conclave` can give an agent. @internal */
-export interface AgentParts {
-  readonly openStablePort: OpenStablePort
-  /** Returns the folder in which an agent with `rollback` remembers its releases for its next start. */
-  readonly stateFolder: () => string
-}
-
-export let agentParts: AgentParts | undefined
-
-/** The package `conclave` exports this package's `Agent` unchanged, so it registers its parts here. @internal */
-export function provideAgentParts(parts: AgentParts): void {
-  agentParts = parts
-}
-
-export function stablePortOpenerOf(options: Partial<AgentSettings>): OpenStablePort | undefined {
-  return options.openStablePort ?? agentParts?.openStablePort
+  if (listen !== undefined) checkStablePort(listen)
 }

@@ -22,6 +22,21 @@ import {
 } from '@conclave/core'
 import { reachableAddress } from '@conclave/discovery'
 import { PersistentNode, SharedValue } from '@conclave/recipes'
+import {
+  findListener,
+  isCommand,
+  MEMORY_INTERVAL_MS,
+  portOpener,
+  ReleaseFiles,
+  ReplicaPorts,
+  Replicas,
+  USAGE_INTERVAL_MS,
+  UsageMeter,
+  type AgentEvents,
+  type AgentNode,
+  type LeftSessions,
+  type StablePort,
+} from '@conclave/supervisor'
 import { sessionOptions } from '../connect/options.ts'
 import { warnOfUnusedByAgent } from '../connect/unused-options.ts'
 import { FleetView } from '../operations/fleet/fleet-view.ts'
@@ -39,21 +54,9 @@ import { checkHubCluster } from './hub-cluster-check.ts'
 import { ensureCluster } from '../base/znodes/access.ts'
 import { decodePlan, NO_PLAN } from '../base/znodes/fleet-records.ts'
 import { ClusterLayout } from '../base/znodes/layout.ts'
-import type { AgentEvents, AgentNode } from './agent-events.ts'
-import {
-  checkAgentOptions,
-  stablePortOpenerOf,
-  type AgentOptions,
-  type CommandAgentOptions,
-} from './agent-options.ts'
-import { isCommand } from './process/node-process.ts'
-import { ReleaseFiles } from './process/release-files.ts'
-import { findListener, ReplicaPorts } from './process/replica-ports.ts'
-import type { ReplicaSessions } from './process/replica-sessions.ts'
-import { Replicas } from './replicas.ts'
+import { checkAgentOptions, type AgentOptions, type CommandAgentOptions } from './agent-options.ts'
+import { endSessions } from './end-sessions.ts'
 import { Restarts } from './restarts.ts'
-import type { StablePort } from './stable-port.ts'
-import { MEMORY_INTERVAL_MS, USAGE_INTERVAL_MS, UsageMeter } from './usage-meter.ts'
 
 /**
  * Starts an agent, which keeps `nodes` replicas of `command` or `program` alive on this host. It closes the sessions of each replica
@@ -124,7 +127,12 @@ export class Agent {
     setMaxListeners(0, this.#closed.signal)
     this.#usage = new UsageMeter(this.#platform.clock)
     this.#files = new ReleaseFiles(options, this.#layout.cluster, this.#logger)
+    const { connect, sessionTimeoutMs } = options
     this.#replicas = new Replicas({
+      variables: {
+        ...(typeof connect === 'string' && { CONCLAVE_CONNECT: connect }),
+        ...(sessionTimeoutMs !== undefined && { CONCLAVE_SESSION_TIMEOUT: `${sessionTimeoutMs}ms` }),
+      },
       options,
       cluster: this.#layout.cluster,
       platform: this.#platform,
@@ -148,10 +156,10 @@ export class Agent {
         'an agent needs the option `nodes`: how many replicas it keeps alive, such as nodes: 1',
       )
     const { listen, name } = this.#options
-    const openStablePort = stablePortOpenerOf(this.#options)
+    const openStablePort = this.#options.openStablePort ?? portOpener()
     if (listen !== undefined)
       this.#stablePort = await this.#unlessClosed(
-        openStablePort!(listen, this.#logger, event => this.#replicas.onPortEvent(event)),
+        openStablePort(listen, this.#logger, event => this.#replicas.onPortEvent(event)),
       )
     void this.#watchUsage()
     const prepared = this.#files.prepare()
@@ -418,8 +426,8 @@ export class Agent {
     return this.close()
   }
 
-  #endSessions(sessions: ReplicaSessions): Promise<boolean> {
-    return sessions.end({
+  #endSessions(sessions: LeftSessions): Promise<boolean> {
+    return endSessions(sessions, {
       connect: this.#options.connect,
       session: sessionOptions(this.#options),
       platform: this.#platform,

@@ -1,10 +1,10 @@
 import type { ZooKeeper } from '@conclave/client'
 import { messageOf, type Logger } from '@conclave/core'
 import { Lock, RECIPE_ROOTS, SharedValue } from '@conclave/recipes'
+import type { Replicas, RestartAnswer } from '@conclave/supervisor'
 import type { ClusterLayout } from '../base/znodes/layout.ts'
 import { isCommitted } from '../base/znodes/restart-record.ts'
-import { decodeRequest, readRestartRecord, type RestartAnswer } from '../operations/fleet/restart-request.ts'
-import type { Replicas } from './replicas.ts'
+import { decodeRequest, readRestartRecord } from '../operations/fleet/restart-request.ts'
 
 export interface RestartsOptions {
   readonly zk: ZooKeeper

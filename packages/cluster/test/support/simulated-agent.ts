@@ -1,5 +1,5 @@
 import { assert } from '@conclave/core'
-import { HealerMachine, type HealerEvent } from '../../src/agent/supervisor/healer-machine.ts'
+import { HealerMachine, type HealerEvent } from '../../../supervisor/src/machines/healer-machine.ts'
 import { between } from './seeds.ts'
 
 /** Low enough that the faults of a run reach the limit. */

@@ -1,4 +1,3 @@
-import { join } from 'node:path'
 import * as client from '@conclave/client'
 import type { ConnectOptions, ConnectTarget } from '@conclave/client'
 import * as cluster from '@conclave/cluster'
@@ -10,16 +9,14 @@ import {
   type LevelLogger,
   type Logger,
 } from '@conclave/core'
-import { defaultDataFolder, defaultStoreOf, EmbeddedEngine, userDataFolder } from '@conclave/launcher'
+import { defaultDataFolder, defaultStoreOf, EmbeddedEngine } from '@conclave/launcher'
 import { builtModule } from '../built-module.ts'
 import { cron as parseCron } from './cron.ts'
 import { existingTaskModule, threadImportsFor } from './modules/thread-imports.ts'
 import { openS3 } from '../s3/open-s3.ts'
 import { checkedConnect, connectionOfEnvironment } from './settings.ts'
-import { openStablePort } from './stable-port/open-stable-port.ts'
 import { prepareWindows } from './windows/windows-groups.ts'
 
-cluster.provideAgentParts({ openStablePort, stateFolder: () => join(userDataFolder(), '.agents') })
 prepareWindows()
 
 const SCHEME = 'embedded:'

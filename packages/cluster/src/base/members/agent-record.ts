@@ -1,77 +1,12 @@
 import { isCount, isRecord, parseJson } from '@conclave/core'
+import type { CopyInfo, FurtherNode, ProgramHealth, ReleaseInfo, RolloutInfo } from '@conclave/supervisor'
 import { isProgramName } from '../znodes/program-records.ts'
+
+export type { CopyInfo, FurtherNode, ProgramHealth, ReleaseInfo, RolloutInfo }
 
 const COPY_STATES = ['starting', 'up', 'stopping', 'down', 'drained'] as const
 
 const ROLLOUT_PHASES = ['replacing', 'passed', 'rollingBack'] as const
-
-/** The version of a program that a replica runs. */
-export interface ReleaseInfo {
-  /** The name of its working folder, after resolving links such as `current`. */
-  readonly folder: string
-  /** The restart that has deployed it. Absent if no restart is known to have done so. */
-  readonly restartId?: string | undefined
-  /** The restart has covered only some hosts. */
-  readonly isCanary?: boolean | undefined
-}
-
-/** The progress of a restart. */
-export interface RolloutInfo {
-  readonly restartId: string
-  /** `passed`: all replicas of this host are replaced, and it waits for the other hosts. */
-  readonly phase: 'replacing' | 'passed' | 'rollingBack'
-  /** How many of the `total` replicas run the new release, or in a rollback the old one. */
-  readonly replaced: number
-  readonly total: number
-}
-
-/** One replica of an agent's program. */
-export interface CopyInfo {
-  /** Its node ID. A replica that is not a node has a name that ends in its number. */
-  readonly name: string
-  /** Its number on its host, from 0. */
-  readonly place: number
-  /** A replica that is `down` or `drained` has no process. */
-  readonly state: 'starting' | 'up' | 'stopping' | 'down' | 'drained'
-  /** It is up, but runs beside the replica that it will replace. */
-  readonly isOnTrial?: boolean | undefined
-  /** Whether it has joined the cluster. */
-  readonly isNode: boolean
-  /** How often the agent has replaced this replica. */
-  readonly restarts: number
-  /** Its first process. */
-  readonly pid?: number | undefined
-  /** The free port that it got. */
-  readonly port?: number | undefined
-  /** In milliseconds since the Unix epoch. */
-  readonly startedAtMs?: number | undefined
-  /** Why it is not healthy, or why it has ended. */
-  readonly problem?: string | undefined
-  /** The paths of up to eight of your elections that it leads. Absent if it leads none. */
-  readonly leads?: readonly string[] | undefined
-  /** Absent under agents up to 0.7.0, and for a replica without a process. */
-  readonly release?: ReleaseInfo | undefined
-}
-
-/** The state of a program's replicas, on one host or on all. */
-export interface ProgramHealth {
-  /** How many replicas should run. */
-  readonly desired: number
-  /** How many replicas are up and healthy. */
-  readonly ready: number
-  /** How many replicas the running agents have replaced, for any reason. */
-  readonly restarts: number
-  /** How many replicas have crashed, frozen, failed their checks or exceeded the memory limit. */
-  readonly failures: number
-  /** The resident memory of all processes. Absent on Windows, and before the first sample. */
-  readonly memoryBytes?: number | undefined
-  /** The CPU usage of all processes, where 1 is one core. */
-  readonly cpu?: number | undefined
-  /** The exit code or other cause of the latest failure on a host. */
-  readonly lastFailure?: string | undefined
-  /** Describes a crash loop, a lasting shortfall, mixed releases or a failed rollback. Absent during a normal deployment. */
-  readonly problem?: string | undefined
-}
 
 /** The content of an agent's znode, as JSON. */
 export interface AgentRecord {
@@ -97,9 +32,6 @@ export interface AgentRecord {
   /** While its program is stopped: how many replicas it would run without a target. Absent up to 0.8.0. */
   readonly ownReplicas?: number | undefined
 }
-
-/** A copy is named after one of its nodes. This is any other node of that copy, with the copy's name. */
-export type FurtherNode = readonly [nodeId: string, copyName: string]
 
 /** The record with the part that a status leaves out. */
 export interface StoredAgent extends AgentRecord {

@@ -2,15 +2,9 @@
 // releases let agents read there, and releases up to 0.7.0 ignore it.
 
 import { isRecord } from '@conclave/core'
+import type { FullRestart } from '@conclave/supervisor'
 import type { ClusterLayout } from './layout.ts'
 import { decodeRecord } from './record-format.ts'
-
-/** A committed restart of all present hosts. */
-export interface FullRestart {
-  readonly id: string
-  /** The name of the release's folder. Absent if the hosts name it differently. */
-  readonly folder?: string | undefined
-}
 
 export interface RestartRecord {
   readonly last?: FullRestart | undefined

@@ -1,4 +1,5 @@
 import { UsageError } from '@conclave/core'
+import { CRASH_LOOP_FAILURES } from '@conclave/supervisor'
 import type { CopyInfo, ProgramHealth, RolloutInfo } from '../../base/members/agent-record.ts'
 import type { FleetSettings, FleetTarget } from '../../base/znodes/fleet-records.ts'
 import type { ProgramRecord } from '../../base/znodes/program-records.ts'
@@ -33,9 +34,6 @@ export interface ProgramInfo extends ProgramHealth {
 
 const MAX_NOT_READY = 20
 const MAX_RELEASES = 20
-
-/** This many failures of one replica are a crash loop. */
-export const CRASH_LOOP_FAILURES = 3
 
 /** Lists each program that has an agent or a target, the unnamed program first. */
 export function programsOf(

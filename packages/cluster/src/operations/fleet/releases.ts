@@ -1,16 +1,12 @@
 // The rules by which hosts and callers compare and record releases.
 
+import { describeRelease } from '@conclave/supervisor'
 import type { ReleaseInfo, RolloutInfo } from '../../base/members/agent-record.ts'
 import type { RestartRecord } from '../../base/znodes/restart-record.ts'
 import type { ListedAgent } from './shares.ts'
 
 /** The record keeps absent hosts, because they may return. Containers have a new host name at each start. */
 const MAX_ABSENT_HOSTS = 100
-
-/** Returns a text such as `v42 (restart 1f3a9c07)`. @internal */
-export function describeRelease({ folder, restartId }: ReleaseInfo): string {
-  return restartId === undefined ? folder : `${folder} (restart ${restartId.slice(0, 8)})`
-}
 
 /** The releases of an agent's replicas that are up and have their places. */
 export function releasesOf({ copies }: ListedAgent): readonly ReleaseInfo[] {

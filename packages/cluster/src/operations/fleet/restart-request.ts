@@ -3,6 +3,7 @@
 // program's restart record in one transaction. A request that vanishes without that record is rolled back.
 
 import { ConclaveError, isRecord, MAX_TIMER_MS, parseJson, UsageError } from '@conclave/core'
+import type { RestartAnswer } from '@conclave/supervisor'
 import { ignoring } from '../../base/znodes/ignoring.ts'
 import type { ClusterZnodes } from '../../base/znodes/layout.ts'
 import {
@@ -29,14 +30,6 @@ export interface RestartRequest {
   readonly isCanary: boolean
   /** `null`: the unnamed program. */
   readonly program: string | null
-}
-
-export interface RestartAnswer {
-  /** The id of the request. */
-  readonly id: string
-  readonly problem?: string | undefined
-  /** Absent up to 0.7.0. */
-  readonly warnings?: readonly string[] | undefined
 }
 
 /** Throws `UsageError`. */

@@ -1,12 +1,13 @@
 import { deferred } from '@conclave/core'
 import { baseName } from '@conclave/protocol'
 import { TreeCache } from '@conclave/recipes'
+import type { RestartAnswer } from '@conclave/supervisor'
 import { decodeAgentRecord } from '../../base/members/agent-record.ts'
 import type { ClusterZnodes } from '../../base/znodes/layout.ts'
 import { untilWoken } from '../../base/znodes/until-answered.ts'
 import { agentsIn } from './fleet-view.ts'
 import { describeRunning } from './releases.ts'
-import { decodeAnswer, type RestartAnswer } from './restart-request.ts'
+import { decodeAnswer } from './restart-request.ts'
 import type { ListedAgent } from './shares.ts'
 
 /** Follows the records of all agents for the caller of one restart. */

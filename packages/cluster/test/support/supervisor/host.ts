@@ -1,15 +1,15 @@
 /* oxlint-disable import/no-cycle -- The parts of the model refer to each other. */
 import { assert } from '@conclave/core'
-import type { NodeExit } from '../../../src/agent/process/node-process.ts'
-import { ReplicaViews } from '../../../src/agent/replica-views.ts'
-import type { Release } from '../../../src/agent/supervisor/release.ts'
-import type { ReplicaMachine } from '../../../src/agent/supervisor/replica-machine.ts'
-import { sizeOf } from '../../../src/agent/supervisor/replica-table.ts'
+import type { NodeExit } from '../../../../supervisor/src/machines/ending.ts'
+import { ReplicaViews } from '../../../../supervisor/src/replica-views.ts'
+import type { Release } from '../../../../supervisor/src/machines/release.ts'
+import type { ReplicaMachine } from '../../../../supervisor/src/machines/replica-machine.ts'
+import { sizeOf } from '../../../../supervisor/src/machines/replica-table.ts'
 import {
   SupervisorMachine,
   type SupervisorEffect,
   type SupervisorEvent,
-} from '../../../src/agent/supervisor/supervisor-machine.ts'
+} from '../../../../supervisor/src/machines/supervisor-machine.ts'
 import { completeAgent } from '../../../src/base/members/agent-record.ts'
 import { isCommitted } from '../../../src/base/znodes/restart-record.ts'
 import { releasesOf, restartIdAtStart } from '../../../src/operations/fleet/releases.ts'

@@ -3,8 +3,7 @@
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
-import { isRecord, isStillRunning, parseJson, type ProcessIdentity } from '@conclave/core'
-import { userDataFolder } from '@conclave/launcher'
+import { isRecord, isStillRunning, parseJson, userDataFolder, type ProcessIdentity } from '@conclave/core'
 
 const EXTENSION = '.agent'
 

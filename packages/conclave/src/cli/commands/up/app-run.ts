@@ -1,5 +1,6 @@
 import type { RecipeSource } from '@conclave/cluster'
 import { formatEndpoint, isLoopback, withFields } from '@conclave/core'
+import { portOpener } from '@conclave/supervisor'
 import {
   createLocalAgent,
   startWithServer,
@@ -7,7 +8,6 @@ import {
 } from '../../../api/local-cluster/local-cluster.ts'
 import { nodeLogger } from '../../../api/local-cluster/node-log.ts'
 import { CONNECT_VARIABLE } from '../../../api/settings.ts'
-import { patientPortOpener } from '../../../api/stable-port/open-stable-port.ts'
 import type { LocalPresence } from '../../agents/local-presence.ts'
 import type { PlannedApp } from '../../ecosystem/ecosystem.ts'
 import { verboseLogger } from '../../input/options.ts'
@@ -56,7 +56,7 @@ export class AppRun {
       command: recipe.command,
       recipes,
       tapOutput: presence.tapOf(name),
-      openStablePort: patientPortOpener(problem => (run.#portProblem = problem)),
+      openStablePort: portOpener(problem => (run.#portProblem = problem)),
       // An app may have a secret of its own for the hub.
       connect: own?.includes('@') ? own : connect,
       cluster,

@@ -1,0 +1,43 @@
+import type { HealthOptions } from '@conclave/discovery'
+import type { HealerOptions } from '../machines/healer-machine.ts'
+import type { Recipe } from '../machines/release.ts'
+import type { OpenStablePort, StablePortOptions } from '../proxy/stable-port.ts'
+import type { OutputTap } from './labelled-output.ts'
+import type { NodeCommand, NodeProgram } from './node-process.ts'
+
+/** What to run, and how. `AgentSettings` documents each option. */
+export type ProgramOptions = (NodeProgram | NodeCommand) & {
+  readonly name?: string | undefined
+  readonly graceMs?: number | undefined
+  readonly healing?: HealerOptions | undefined
+  readonly health?: ((replica: CheckedReplica) => HealthOptions | Promise<HealthOptions>) | undefined
+  readonly failOpen?: boolean | undefined
+  readonly rollback?: boolean | undefined
+  readonly ports?: readonly [first: number, last: number] | undefined
+  readonly overlap?: boolean | undefined
+  readonly maxMemoryBytes?: number | undefined
+  readonly listen?: StablePortOptions | undefined
+  readonly openStablePort?: OpenStablePort | undefined
+  readonly recipes?: RecipeSource | undefined
+  readonly tapOutput?:
+    ((replica: { readonly place: number; readonly pid: number | undefined }) => OutputTap) | undefined
+}
+
+interface CheckedReplica {
+  readonly place: number
+  readonly port: number
+  readonly findHost: () => Promise<string | undefined>
+}
+
+/** @internal */
+export interface RecipeSource {
+  readonly first: Recipe
+  /**
+   * Reads the files again, and rejects if they are broken. `relocate` gets the real path of each file, and returns the path to read
+   * instead.
+   */
+  read(options: {
+    readonly relocate: (path: string) => string
+    readonly warn: (warning: string) => void
+  }): Promise<Recipe>
+}

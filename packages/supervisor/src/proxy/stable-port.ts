@@ -1,0 +1,76 @@
+import {
+  checkOptions,
+  MAX_TIMER_MS,
+  UsageError,
+  type Endpoint,
+  type Logger,
+  type OptionNames,
+} from '@conclave/core'
+
+/** One HTTP port in front of the healthy replicas of an agent. */
+export interface StablePortOptions {
+  /** Default `127.0.0.1`. */
+  readonly host?: string | undefined
+  /** From 1 to 65535. */
+  readonly port: number
+  /** Whether to keep the `X-Forwarded-*` headers of clients. Set it only if your own proxy is the only client. Default `false`. */
+  readonly trustProxy?: boolean | undefined
+  /** How many requests may wait for the response of one replica. Further requests get the status 503. Default 256. */
+  readonly maxPendingRequests?: number | undefined
+  /** The port closes further connections at once. Default 10,000. */
+  readonly maxConnections?: number | undefined
+  /** A connection without traffic closes after this time, and its waiting request gets the status 504. Default 75,000 ms. */
+  readonly idleTimeoutMs?: number | undefined
+}
+
+/** The agent's view of its proxy. @internal */
+export interface StablePort {
+  /** Sends new requests only to these replicas. `standby` gets a retry that none of them can take. */
+  route(replicas: readonly Endpoint[], standby?: Endpoint): void
+  /** Resolves when the replica on this port has no open request. Take the replica out of the routes first. */
+  drain(port: number): Promise<void>
+  /**
+   * Refuses new connections and ends keep-alive. Resolves within 2 s, once no connection can bring another request, or at
+   * `resumeListening`. Keep the replicas routed until then. Open requests continue.
+   */
+  stopListening(): Promise<void> | void
+  /** Accepts connections again. If the bind fails, the port logs that and keeps trying. */
+  resumeListening?(): void
+  close(): Promise<void>
+}
+
+/** What the proxy has seen, mostly of the replica on `port`. @internal */
+export type StablePortEvent =
+  /** The replica has refused a connection. The proxy reports this at most once a second for each replica. */
+  | { readonly type: 'refused'; readonly port: number }
+  /** The port cannot listen, and keeps trying. Without a `problem`, it listens again. */
+  | { readonly type: 'bound'; readonly problem: string | undefined }
+  /** A routed replica is crowded from more than half of `maxPendingRequests` until it is back at 40 %. */
+  | { readonly type: 'crowded'; readonly port: number; readonly isCrowded: boolean }
+
+/** Rejects with `ListenError`. @internal */
+export type OpenStablePort = (
+  options: StablePortOptions,
+  logger: Logger,
+  onEvent: (event: StablePortEvent) => void,
+) => Promise<StablePort>
+
+const OPTIONS: OptionNames<StablePortOptions> = {
+  host: true,
+  port: true,
+  trustProxy: true,
+  maxPendingRequests: true,
+  maxConnections: true,
+  idleTimeoutMs: true,
+}
+
+/** Throws `UsageError`. @internal */
+export function checkStablePort(options: StablePortOptions): void {
+  checkOptions('listen', options, OPTIONS)
+  const { port, maxPendingRequests = 1, maxConnections = 1, idleTimeoutMs = 1 } = options
+  for (const [name, value] of Object.entries({ port, maxPendingRequests, maxConnections, idleTimeoutMs })) {
+    const max = name === 'port' ? 65_535 : MAX_TIMER_MS
+    if (!Number.isInteger(value) || value < 1 || value > max)
+      throw new UsageError(`listen.${name} is ${value}; it must be a whole number from 1 to ${max}`)
+  }
+}

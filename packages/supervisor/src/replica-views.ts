@@ -1,0 +1,133 @@
+// Derives what users see from the state of each replica. The public and stored states are older than `ReplicaState`, and
+// releases up to 0.7.0 drop a replica with an unknown state. So `trial` and `unready` appear as `up` with a further field.
+
+import type { CopyInfo, FurtherNode, ProgramHealth, RolloutInfo } from './machines/status.ts'
+import type { AgentNode } from './agent-events.ts'
+import type { ReplicaMachine } from './machines/replica-machine.ts'
+import { sizeOf, type Place } from './machines/replica-table.ts'
+import type { SupervisorMachine } from './machines/supervisor-machine.ts'
+
+/** The agent's znode contains the problem of each replica. */
+const MAX_PROBLEM_CHARS = 500
+/** A replica may lead an election for each of many shards. */
+const MAX_LISTED_ELECTIONS = 8
+
+const STORED_STATES = {
+  starting: 'starting',
+  trial: 'up',
+  ready: 'up',
+  unready: 'up',
+  draining: 'stopping',
+  exited: 'down',
+} as const
+
+export class ReplicaViews {
+  readonly #supervisor: SupervisorMachine
+  readonly #namePrefix: string
+
+  /** A replica that is no node is named by this prefix and its place. */
+  constructor(supervisor: SupervisorMachine, namePrefix: string) {
+    this.#supervisor = supervisor
+    this.#namePrefix = namePrefix
+  }
+
+  /** See `StoredAgent.onlyServes`. A program behind a stable port counts as a service before its first replica. */
+  get onlyServes(): boolean {
+    const { hasJoined, hasWorked, table } = this.#supervisor
+    return !hasJoined && (hasWorked || table.settings.hasStablePort)
+  }
+
+  get rollout(): RolloutInfo | undefined {
+    return this.#supervisor.releases.progress
+  }
+
+  nameOf({ reports: { member }, place, state }: ReplicaMachine): string {
+    return member === undefined || state === 'exited' ? this.#namePrefix + place : member.nodeId
+  }
+
+  /** The places that have one of these names. */
+  placesNamed(names: readonly string[]): readonly number[] {
+    return names
+      .filter(name => name.startsWith(this.#namePrefix))
+      .map(name => Number(name.slice(this.#namePrefix.length)))
+  }
+
+  nodes(): readonly AgentNode[] {
+    return this.#supervisor.table.sorted.map(place => this.nodeOf(place))
+  }
+
+  nodeOf({ replica, restarts, isUnusable }: Place): AgentNode {
+    const { place, wasUp, problem } = replica
+    if (replica.state === 'exited')
+      return { place, state: isUnusable ? 'unusable' : 'down', restarts, problem }
+    const { pid, port } = replica.process ?? {}
+    const { role, fencingToken } = replica.reports.member ?? {}
+    return {
+      place,
+      state: wasUp ? 'up' : 'starting',
+      restarts,
+      pid,
+      port,
+      problem,
+      nodeId: wasUp ? this.nameOf(replica) : undefined,
+      role,
+      fencingToken: fencingToken === undefined ? undefined : BigInt(fencingToken),
+    }
+  }
+
+  /** For the agent's znode. */
+  describe(startedAtMsOf: (replica: ReplicaMachine) => number | undefined): readonly CopyInfo[] {
+    const { table, desire } = this.#supervisor
+    const replicas = new Set([...table.sorted.map(({ replica }) => replica), ...table.running.values()])
+    return [...replicas].map(replica => {
+      const { place, state, process } = replica
+      const { member, leads } = replica.reports
+      const known = {
+        name: this.nameOf(replica),
+        place,
+        restarts: table.places.get(place)?.restarts ?? 0,
+        problem: replica.problem?.slice(0, MAX_PROBLEM_CHARS),
+      }
+      if (state === 'exited')
+        return { ...known, isNode: false, state: desire?.vacant.includes(place) ? 'drained' : 'down' }
+      return {
+        ...known,
+        isNode: member !== undefined,
+        state: STORED_STATES[state],
+        ...(state === 'trial' && { isOnTrial: true }),
+        release: replica.release?.info,
+        pid: process?.pid,
+        port: process?.port,
+        startedAtMs: startedAtMsOf(replica),
+        leads: leads.length === 0 ? undefined : leads.slice(0, MAX_LISTED_ELECTIONS),
+      }
+    })
+  }
+
+  health(nowMs: number): ProgramHealth {
+    const { table, history, releases, desire, restarts } = this.#supervisor
+    const { failedRollback, mixed } = releases.judge(nowMs)
+    const wanted = table.wanted.map(({ place, state, problem }) => ({
+      place,
+      isHealthy: state === 'ready',
+      problem,
+    }))
+    const outage = history.judge(wanted, nowMs)
+    return {
+      desired: desire === undefined ? 0 : sizeOf(desire),
+      ready: table.ready.length,
+      restarts,
+      failures: history.failures,
+      lastFailure: history.lastFailure?.slice(0, MAX_PROBLEM_CHARS),
+      problem: (failedRollback ?? outage ?? mixed)?.slice(0, MAX_PROBLEM_CHARS),
+    }
+  }
+
+  /** Returns the further nodes of all running replicas, each with its replica's name. */
+  furtherNodes(): readonly FurtherNode[] {
+    return [...this.#supervisor.table.running.values()].flatMap(replica => {
+      const name = this.nameOf(replica)
+      return replica.reports.nodeIds.filter(id => id !== name).map((id): FurtherNode => [id, name])
+    })
+  }
+}

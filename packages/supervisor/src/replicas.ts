@@ -1,0 +1,285 @@
+import { deferred, MachineRunner, TypedEmitter, uuid, type Deferred } from '@conclave/core'
+import type { CopyInfo, RestartAnswer } from './machines/status.ts'
+import type { AgentEvents } from './agent-events.ts'
+import { isCommand } from './process/node-process.ts'
+import { ReplicaProcess, type ProcessContext } from './process/replica-process.ts'
+import type { LeftSessions } from './process/replica-sessions.ts'
+import { ReplicaViews } from './replica-views.ts'
+import type { StablePort, StablePortEvent } from './proxy/stable-port.ts'
+import type { ReplicaEvent } from './machines/replica-events.ts'
+import type { ReplicaMachine } from './machines/replica-machine.ts'
+import type { ReplicaTable } from './machines/replica-table.ts'
+import {
+  SupervisorMachine,
+  type SupervisorEffect,
+  type SupervisorEvent,
+} from './machines/supervisor-machine.ts'
+
+/** The agent waits at most this long for the end of a dead replica's sessions. Then it starts the next replica anyway. */
+const MAX_HAND_OVER_MS = 1_000
+
+export interface ReplicasOptions extends ProcessContext {
+  readonly stablePort: () => StablePort | undefined
+  readonly endSessions: (sessions: LeftSessions) => Promise<boolean>
+  /** See `Restarts.takeTurn`. */
+  readonly takeTurn: (release: AbortSignal) => Promise<void>
+  readonly isProgramStopped: () => boolean
+  readonly onChange: () => void
+}
+
+/** Executes the effects of the `SupervisorMachine`, and feeds it the events of the processes and of the stable port. @internal */
+export class Replicas {
+  readonly events = new TypedEmitter<AgentEvents>()
+  readonly views: ReplicaViews
+  readonly table: ReplicaTable
+  /** Gets this host's result of each restart. */
+  onAnswer: (answer: RestartAnswer) => void = () => {}
+  /** Why the stable port does not listen. */
+  portProblem: string | undefined
+  readonly #options: ReplicasOptions
+  readonly #releases: SupervisorMachine['releases']
+  readonly #runner: MachineRunner<SupervisorEvent, SupervisorEffect>
+  readonly #processes = new Map<ReplicaMachine, ReplicaProcess>()
+  readonly #closedSessions = new WeakSet<ReplicaMachine>()
+  readonly #restarts = new Map<string, Deferred<string | undefined>>()
+  readonly #closed = deferred()
+  /** Counts the port's openings, so that a late answer to an earlier `closePort` is ignored. */
+  #openings = 0
+  #turn: AbortController | undefined
+
+  constructor(options: ReplicasOptions) {
+    const { random, clock } = options.platform
+    const {
+      name,
+      listen,
+      failOpen = false,
+      rollback = false,
+      graceMs,
+      overlap,
+      maxMemoryBytes,
+      healing,
+    } = options.options
+    const supervisor = new SupervisorMachine(
+      {
+        isCommand: isCommand(options.options),
+        hasStablePort: listen !== undefined,
+        maxReplicas: options.ports.count,
+        failOpen,
+        rollback,
+        graceMs,
+        overlap,
+        maxMemoryBytes,
+        healing,
+      },
+      random,
+    )
+    this.#options = options
+    this.table = supervisor.table
+    this.#releases = supervisor.releases
+    this.views = new ReplicaViews(supervisor, `${name ?? 'copy'}-${uuid(random).slice(0, 6)}-`)
+    this.#runner = new MachineRunner(supervisor, clock, {
+      run: effect => this.#run(effect),
+      wakeEvent: () => ({ type: 'woke' }),
+    })
+  }
+
+  /** Each replica from its launch until its `exited` event. */
+  get processes(): ReadonlyMap<ReplicaMachine, ReplicaProcess> {
+    return this.#processes
+  }
+
+  step(event: SupervisorEvent): void {
+    this.#runner.step(event)
+  }
+
+  tell({ id }: ReplicaMachine, event: ReplicaEvent): void {
+    this.step({ type: 'replica', id, event })
+  }
+
+  describe(): readonly CopyInfo[] {
+    return this.views.describe(replica => this.#processes.get(replica)?.startedAtMs)
+  }
+
+  onPortEvent(event: StablePortEvent): void {
+    if (event.type === 'bound') {
+      this.portProblem = event.problem
+      return this.#options.onChange()
+    }
+    for (const replica of this.#processes.keys())
+      if (replica.endpoint?.port === event.port) this.tell(replica, event)
+  }
+
+  /** Remembers the release on disk as rejected, until a restart commits it. */
+  distrustDisk(): void {
+    const { files } = this.#options
+    const { pinned } = this.#releases
+    if (pinned !== undefined) files.remember(pinned, files.onDisk())
+  }
+
+  /** Restarts this host alone. Resolves with the reason of a failure. A restart that `close` interrupts has none. */
+  async restart(trialMs: number, signal: AbortSignal | undefined): Promise<string | undefined> {
+    signal?.throwIfAborted()
+    const id = uuid(this.#options.platform.random)
+    const finished = deferred<string | undefined>()
+    const cancel = (): void => this.step({ type: 'outcome', id, isCommitted: false })
+    this.#restarts.set(id, finished)
+    signal?.addEventListener('abort', cancel)
+    this.step({ type: 'restart', id, trialMs, awaitsCommit: false, isCanary: true })
+    const failure = await Promise.race([finished.promise, this.#closed.promise.then(() => undefined)])
+    signal?.removeEventListener('abort', cancel)
+    this.#restarts.delete(id)
+    if (failure !== undefined) signal?.throwIfAborted()
+    return failure
+  }
+
+  /** Resolves when all replicas have ended. */
+  async close(): Promise<void> {
+    this.step({ type: 'close' })
+    await this.#closed.promise
+    this.#runner.close()
+  }
+
+  #run(effect: SupervisorEffect): void {
+    if ('replica' in effect) return this.#runFor(effect)
+    const { logger, files, stablePort, onChange } = this.#options
+    switch (effect.type) {
+      case 'route':
+        return stablePort()?.route(effect.endpoints, effect.standby)
+      case 'closePort':
+        return void this.#closePort()
+      case 'openPort':
+        this.#openings++
+        return stablePort()?.resumeListening?.()
+      case 'decided':
+        logger.log('info', `healer: ${effect.decision} for replica ${effect.place}: ${effect.reason}`)
+        return this.events.emit('decision', effect)
+      case 'repairing': {
+        const { replica, problem } = effect.repair
+        const fields = { place: replica.place, pid: replica.process?.pid, reason: problem }
+        return logger.log('warn', 'the agent replaces a replica', fields)
+      }
+      case 'spared': {
+        const what =
+          effect.repair.cause === 'memory' ? 'above its memory limit' : 'although it fails its check'
+        logger.log('warn', `the last healthy replica stays ${what}`, { reason: effect.failure })
+        return onChange()
+      }
+      case 'askTurn':
+        return void this.#takeTurn()
+      case 'endTurn':
+        return this.#turn?.abort()
+      case 'resolve':
+        return void files.resolve().then(result => this.step({ type: 'resolved', ...result }))
+      case 'rollingBack':
+        return logger.log('warn', 'the agent rolls back', { to: effect.to.path, reason: effect.failure })
+      case 'remember':
+        return files.remember(effect.good, effect.rejected)
+      case 'answer':
+        this.onAnswer({ id: effect.id, problem: effect.failure, warnings: effect.warnings })
+        return onChange()
+      case 'settled':
+        if (effect.failure !== undefined)
+          logger.log('warn', 'a restart has failed', { error: effect.failure })
+        for (const warning of effect.warnings) logger.log('warn', warning)
+        this.#restarts.get(effect.id)?.resolve(effect.failure)
+        return onChange()
+      case 'closed':
+        return this.#closed.resolve()
+    }
+  }
+
+  #runFor(effect: Extract<SupervisorEffect, { replica: unknown }>): void {
+    const { replica } = effect
+    const process = this.#processes.get(replica)!
+    switch (effect.type) {
+      case 'launch':
+        return void this.#launch(replica)
+      case 'probe':
+        return void process.probe()
+      case 'verdict': {
+        const isProgramStopped = this.#options.isProgramStopped() || undefined
+        return process.publish({ type: 'verdict', verdict: { ...effect.verdict, isProgramStopped } })
+      }
+      case 'handOver':
+        return process.publish({ type: 'handOver', election: effect.election, to: effect.to })
+      case 'drain':
+        if (replica.ending !== undefined) process.endWatch()
+        return void this.#drain(replica, effect.port)
+      case 'askToEnd':
+        return process.askToEnd(effect.graceMs)
+      case 'kill':
+        this.#options.logger.log(
+          'warn',
+          `the agent kills a replica that ${replica.ending!.frozenForMs === undefined ? 'hangs at startup' : 'froze'}`,
+          { nodeId: replica.reports.member?.nodeId, pid: replica.process?.pid, reason: effect.reason },
+        )
+        return process.kill()
+      case 'changed':
+        return this.#onChanged(replica)
+      case 'ended':
+        return this.#onEnded(replica)
+    }
+  }
+
+  async #closePort(): Promise<void> {
+    const openings = this.#openings
+    await this.#options.stablePort()?.stopListening()
+    if (openings === this.#openings) this.step({ type: 'portClosed' })
+  }
+
+  async #takeTurn(): Promise<void> {
+    const { signal } = (this.#turn = new AbortController())
+    await this.#options.takeTurn(signal)
+    if (!signal.aborted) this.step({ type: 'turn' })
+  }
+
+  async #drain(replica: ReplicaMachine, port: number): Promise<void> {
+    await this.#options.stablePort()?.drain(port)
+    this.tell(replica, { type: 'drained' })
+  }
+
+  async #launch(replica: ReplicaMachine): Promise<void> {
+    const { logger, endSessions, platform } = this.#options
+    const process = new ReplicaProcess(
+      replica,
+      this.#options,
+      event => this.tell(replica, event),
+      onDisk => this.step({ type: 'located', id: replica.id, onDisk }),
+    )
+    this.#processes.set(replica, process)
+    const { exit, hasSurvivors } = await process.run()
+    if (hasSurvivors)
+      logger.log('warn', "a replica's process cannot be killed, so its sessions stay open", {
+        pid: replica.process?.pid,
+      })
+    // End the sessions first: until then, the cluster may be without a leader.
+    const handOver = hasSurvivors ? false : endSessions(process.sessions.left)
+    this.tell(replica, { type: 'exited', exit })
+    const late = new Promise<false>(resolve => {
+      platform.clock.setTimer(MAX_HAND_OVER_MS, () => resolve(false), { unref: true })
+    })
+    if (await Promise.race([handOver, late])) this.#closedSessions.add(replica)
+    this.step({ type: 'released', id: replica.id })
+  }
+
+  #onChanged(replica: ReplicaMachine): void {
+    const place = this.table.placeOf(replica)
+    const isPending = replica.process === undefined && replica.ending === undefined
+    if (place !== undefined && !isPending) this.events.emit('node', this.views.nodeOf(place))
+    this.#options.onChange()
+  }
+
+  #onEnded(replica: ReplicaMachine): void {
+    const { place } = replica
+    const pid = replica.process?.pid
+    const { problem, frozenForMs, exit } = replica.ending!
+    const sessionClosed = this.#closedSessions.has(replica)
+    const { code, signal } = exit!
+    this.#processes.delete(replica)
+    this.#options.logger.log('info', 'a replica has exited', { place, pid, code, signal, sessionClosed })
+    if (this.table.placeOf(replica)?.isUnusable) this.events.emit('unusable', { place, message: problem! })
+    const frozen = frozenForMs === undefined ? {} : { frozenForMs }
+    this.events.emit('exited', { place, pid, sessionClosed, problem, ...exit!, ...frozen })
+    this.#options.onChange()
+  }
+}
