@@ -10,13 +10,6 @@ export type { OutputTap } from './process/labelled-output.ts'
 export { isCommand, type NodeCommand, type NodeProgram } from './process/node-process.ts'
 export type { RecipeSource } from './process/program-options.ts'
 export type { LeftSessions } from './process/replica-sessions.ts'
-export {
-  checkStablePort,
-  type OpenStablePort,
-  type StablePortOptions,
-  type StablePort,
-} from './proxy/stable-port.ts'
-export { ReleaseFiles } from './process/release-files.ts'
-export { findListener, ReplicaPorts } from './process/replica-ports.ts'
-export { MEMORY_INTERVAL_MS, USAGE_INTERVAL_MS, UsageMeter } from './process/usage-meter.ts'
-export { Replicas } from './replicas.ts'
+export { checkStablePort, type OpenStablePort, type StablePortOptions } from './proxy/stable-port.ts'
+export type * from './contract.ts'
+export { Supervisor } from './supervisor.ts'

@@ -1,14 +1,14 @@
 import { deferred, MachineRunner, TypedEmitter, uuid, type Deferred } from '@conclave/core'
-import type { CopyInfo, RestartAnswer } from './machines/status.ts'
+import type { CopyInfo } from './machines/status.ts'
 import type { AgentEvents } from './agent-events.ts'
 import { isCommand } from './process/node-process.ts'
 import { ReplicaProcess, type ProcessContext } from './process/replica-process.ts'
-import type { LeftSessions } from './process/replica-sessions.ts'
-import { ReplicaViews } from './replica-views.ts'
+import type { Coordinator } from './contract.ts'
+import { StatusReader } from './status-reader.ts'
 import type { StablePort, StablePortEvent } from './proxy/stable-port.ts'
 import type { ReplicaEvent } from './machines/replica-events.ts'
-import type { ReplicaMachine } from './machines/replica-machine.ts'
-import type { ReplicaTable } from './machines/replica-table.ts'
+import type { ReplicaView } from './machines/replica-machine.ts'
+import type { TableView } from './machines/replica-table.ts'
 import {
   SupervisorMachine,
   type SupervisorEffect,
@@ -20,27 +20,22 @@ const MAX_HAND_OVER_MS = 1_000
 
 export interface ReplicasOptions extends ProcessContext {
   readonly stablePort: () => StablePort | undefined
-  readonly endSessions: (sessions: LeftSessions) => Promise<boolean>
-  /** See `Restarts.takeTurn`. */
-  readonly takeTurn: (release: AbortSignal) => Promise<void>
+  readonly coordinator: Coordinator
   readonly isProgramStopped: () => boolean
-  readonly onChange: () => void
 }
 
-/** Executes the effects of the `SupervisorMachine`, and feeds it the events of the processes and of the stable port. @internal */
+/** Executes the effects of the `SupervisorMachine`, and feeds it the events of the processes and of the stable port. */
 export class Replicas {
   readonly events = new TypedEmitter<AgentEvents>()
-  readonly views: ReplicaViews
-  readonly table: ReplicaTable
-  /** Gets this host's result of each restart. */
-  onAnswer: (answer: RestartAnswer) => void = () => {}
+  readonly views: StatusReader
+  readonly table: TableView
   /** Why the stable port does not listen. */
   portProblem: string | undefined
   readonly #options: ReplicasOptions
   readonly #releases: SupervisorMachine['releases']
   readonly #runner: MachineRunner<SupervisorEvent, SupervisorEffect>
-  readonly #processes = new Map<ReplicaMachine, ReplicaProcess>()
-  readonly #closedSessions = new WeakSet<ReplicaMachine>()
+  readonly #processes = new Map<ReplicaView, ReplicaProcess>()
+  readonly #closedSessions = new WeakSet<ReplicaView>()
   readonly #restarts = new Map<string, Deferred<string | undefined>>()
   readonly #closed = deferred()
   /** Counts the port's openings, so that a late answer to an earlier `closePort` is ignored. */
@@ -76,7 +71,7 @@ export class Replicas {
     this.#options = options
     this.table = supervisor.table
     this.#releases = supervisor.releases
-    this.views = new ReplicaViews(supervisor, `${name ?? 'copy'}-${uuid(random).slice(0, 6)}-`)
+    this.views = new StatusReader(supervisor, `${name ?? 'copy'}-${uuid(random).slice(0, 6)}-`)
     this.#runner = new MachineRunner(supervisor, clock, {
       run: effect => this.#run(effect),
       wakeEvent: () => ({ type: 'woke' }),
@@ -84,7 +79,7 @@ export class Replicas {
   }
 
   /** Each replica from its launch until its `exited` event. */
-  get processes(): ReadonlyMap<ReplicaMachine, ReplicaProcess> {
+  get processes(): ReadonlyMap<ReplicaView, ReplicaProcess> {
     return this.#processes
   }
 
@@ -92,7 +87,7 @@ export class Replicas {
     this.#runner.step(event)
   }
 
-  tell({ id }: ReplicaMachine, event: ReplicaEvent): void {
+  tell({ id }: ReplicaView, event: ReplicaEvent): void {
     this.step({ type: 'replica', id, event })
   }
 
@@ -103,7 +98,7 @@ export class Replicas {
   onPortEvent(event: StablePortEvent): void {
     if (event.type === 'bound') {
       this.portProblem = event.problem
-      return this.#options.onChange()
+      return this.#options.coordinator.onChange()
     }
     for (const replica of this.#processes.keys())
       if (replica.endpoint?.port === event.port) this.tell(replica, event)
@@ -141,7 +136,7 @@ export class Replicas {
 
   #run(effect: SupervisorEffect): void {
     if ('replica' in effect) return this.#runFor(effect)
-    const { logger, files, stablePort, onChange } = this.#options
+    const { logger, files, stablePort, coordinator } = this.#options
     switch (effect.type) {
       case 'route':
         return stablePort()?.route(effect.endpoints, effect.standby)
@@ -162,7 +157,7 @@ export class Replicas {
         const what =
           effect.repair.cause === 'memory' ? 'above its memory limit' : 'although it fails its check'
         logger.log('warn', `the last healthy replica stays ${what}`, { reason: effect.failure })
-        return onChange()
+        return coordinator.onChange()
       }
       case 'askTurn':
         return void this.#takeTurn()
@@ -175,14 +170,14 @@ export class Replicas {
       case 'remember':
         return files.remember(effect.good, effect.rejected)
       case 'answer':
-        this.onAnswer({ id: effect.id, problem: effect.failure, warnings: effect.warnings })
-        return onChange()
+        coordinator.onAnswer({ id: effect.id, problem: effect.failure, warnings: effect.warnings })
+        return coordinator.onChange()
       case 'settled':
         if (effect.failure !== undefined)
           logger.log('warn', 'a restart has failed', { error: effect.failure })
         for (const warning of effect.warnings) logger.log('warn', warning)
         this.#restarts.get(effect.id)?.resolve(effect.failure)
-        return onChange()
+        return coordinator.onChange()
       case 'closed':
         return this.#closed.resolve()
     }
@@ -229,17 +224,17 @@ export class Replicas {
 
   async #takeTurn(): Promise<void> {
     const { signal } = (this.#turn = new AbortController())
-    await this.#options.takeTurn(signal)
+    await this.#options.coordinator.takeTurn(signal)
     if (!signal.aborted) this.step({ type: 'turn' })
   }
 
-  async #drain(replica: ReplicaMachine, port: number): Promise<void> {
+  async #drain(replica: ReplicaView, port: number): Promise<void> {
     await this.#options.stablePort()?.drain(port)
     this.tell(replica, { type: 'drained' })
   }
 
-  async #launch(replica: ReplicaMachine): Promise<void> {
-    const { logger, endSessions, platform } = this.#options
+  async #launch(replica: ReplicaView): Promise<void> {
+    const { logger, coordinator, platform } = this.#options
     const process = new ReplicaProcess(
       replica,
       this.#options,
@@ -253,7 +248,7 @@ export class Replicas {
         pid: replica.process?.pid,
       })
     // End the sessions first: until then, the cluster may be without a leader.
-    const handOver = hasSurvivors ? false : endSessions(process.sessions.left)
+    const handOver = hasSurvivors ? false : coordinator.endSessions(process.sessions.left)
     this.tell(replica, { type: 'exited', exit })
     const late = new Promise<false>(resolve => {
       platform.clock.setTimer(MAX_HAND_OVER_MS, () => resolve(false), { unref: true })
@@ -262,14 +257,14 @@ export class Replicas {
     this.step({ type: 'released', id: replica.id })
   }
 
-  #onChanged(replica: ReplicaMachine): void {
+  #onChanged(replica: ReplicaView): void {
     const place = this.table.placeOf(replica)
     const isPending = replica.process === undefined && replica.ending === undefined
     if (place !== undefined && !isPending) this.events.emit('node', this.views.nodeOf(place))
-    this.#options.onChange()
+    this.#options.coordinator.onChange()
   }
 
-  #onEnded(replica: ReplicaMachine): void {
+  #onEnded(replica: ReplicaView): void {
     const { place } = replica
     const pid = replica.process?.pid
     const { problem, frozenForMs, exit } = replica.ending!
@@ -280,6 +275,6 @@ export class Replicas {
     if (this.table.placeOf(replica)?.isUnusable) this.events.emit('unusable', { place, message: problem! })
     const frozen = frozenForMs === undefined ? {} : { frozenForMs }
     this.events.emit('exited', { place, pid, sessionClosed, problem, ...exit!, ...frozen })
-    this.#options.onChange()
+    this.#options.coordinator.onChange()
   }
 }

@@ -1,5 +1,5 @@
-// An agent keeps replicas of one program alive on its host. The machines in `supervisor` decide, and `Replicas` executes their
-// effects on the processes in `process`. This file connects them to the cluster, which sets their number and asks for restarts.
+// An agent connects a `Supervisor` to the cluster. `Planner` turns the znodes into its plans, `Restarts` turns requests into its
+// orders, and the agent's own znode publishes its snapshots.
 
 import { setMaxListeners } from 'node:events'
 import { availableParallelism, hostname } from 'node:os'
@@ -13,7 +13,6 @@ import {
   messageOf,
   nodePlatform,
   orAborted,
-  sleep,
   UsageError,
   uuid,
   withFields,
@@ -21,41 +20,26 @@ import {
   type Platform,
 } from '@conclave/core'
 import { reachableAddress } from '@conclave/discovery'
-import { PersistentNode, SharedValue } from '@conclave/recipes'
+import { PersistentNode } from '@conclave/recipes'
 import {
-  findListener,
   isCommand,
-  MEMORY_INTERVAL_MS,
-  portOpener,
-  ReleaseFiles,
-  ReplicaPorts,
-  Replicas,
-  USAGE_INTERVAL_MS,
-  UsageMeter,
+  Supervisor,
   type AgentEvents,
   type AgentNode,
+  type HostPlan,
   type LeftSessions,
-  type StablePort,
+  type SupervisorSnapshot,
 } from '@conclave/supervisor'
+import { encodeAgentRecord, type StoredAgent } from '../base/members/agent-record.ts'
+import { ensureCluster } from '../base/znodes/access.ts'
+import { ClusterLayout } from '../base/znodes/layout.ts'
 import { sessionOptions } from '../connect/options.ts'
 import { warnOfUnusedByAgent } from '../connect/unused-options.ts'
-import { FleetView } from '../operations/fleet/fleet-view.ts'
-import { releasesOf, restartIdAtStart } from '../operations/fleet/releases.ts'
 import { restartFailed, trialOf, type AgentRestartOptions } from '../operations/fleet/restart-request.ts'
-import {
-  isSpared,
-  readinessElsewhere,
-  shareOf,
-  type FleetState,
-  type ListedAgent,
-} from '../operations/fleet/shares.ts'
-import { encodeAgentRecord, type StoredAgent } from '../base/members/agent-record.ts'
-import { checkHubCluster } from './hub-cluster-check.ts'
-import { ensureCluster } from '../base/znodes/access.ts'
-import { decodePlan, NO_PLAN } from '../base/znodes/fleet-records.ts'
-import { ClusterLayout } from '../base/znodes/layout.ts'
 import { checkAgentOptions, type AgentOptions, type CommandAgentOptions } from './agent-options.ts'
 import { endSessions } from './end-sessions.ts'
+import { checkHubCluster } from './hub-cluster-check.ts'
+import { Planner } from './planner.ts'
 import { Restarts } from './restarts.ts'
 
 /**
@@ -81,37 +65,21 @@ export class Agent {
   readonly #platform: Platform
   readonly #logger: Logger
   readonly #layout: ClusterLayout
-  readonly #replicas: Replicas
-  readonly #files: ReleaseFiles
-  readonly #usage: UsageMeter
+  readonly #supervisor: Supervisor
+  readonly #planner: Planner
   readonly #lifecycle = new Lifecycle('the agent')
   /** Aborts when `close` begins. */
   readonly #closing = new AbortController()
   /** Aborts when all replicas have ended. */
   readonly #closed = new AbortController()
-  /** How many replicas this agent keeps alive while the cluster has no target. */
-  #ownSize = 0
-  /** How many replicas the cluster wants here. */
-  #plannedSize: number | undefined
-  /** The agent runs nothing until it has read the plan. */
-  #awaitsPlan = false
-  #drained: readonly string[] = []
   #zk: ZooKeeper | undefined
   /** Where a replica listens if it follows `reachableAddress`. */
   #ownAddress: Promise<string | undefined> | undefined
   /** The agent's znode in the cluster. */
   #registration: PersistentNode | undefined
-  /** Set if the replicas need not be nodes. There may be no leader then, so the agent computes its own share. */
-  #fleet: FleetView | undefined
-  /** Set while autoscaling leaves this agent alone. */
-  #spared: { readonly self: ListedAgent; readonly state: FleetState } | undefined
-  #stablePort: StablePort | undefined
   #publishedRecord: string | undefined
-  #hasOldLeader = false
   #isStopped = false
   #restarts: Restarts | undefined
-  /** The latest state of the fleet, once the agent has chosen its first release from it. */
-  #releaseState: FleetState | undefined
 
   constructor(options: AgentOptions | CommandAgentOptions) {
     checkAgentOptions(options)
@@ -125,26 +93,32 @@ export class Agent {
     this.#layout = new ClusterLayout(options.cluster ?? 'default')
     // Allow any number of listeners, because the agent ends the sessions of many replicas at once.
     setMaxListeners(0, this.#closed.signal)
-    this.#usage = new UsageMeter(this.#platform.clock)
-    this.#files = new ReleaseFiles(options, this.#layout.cluster, this.#logger)
     const { connect, sessionTimeoutMs } = options
-    this.#replicas = new Replicas({
+    this.#supervisor = new Supervisor({
+      program: options,
+      cluster: this.#layout.cluster,
       variables: {
         ...(typeof connect === 'string' && { CONCLAVE_CONNECT: connect }),
         ...(sessionTimeoutMs !== undefined && { CONCLAVE_SESSION_TIMEOUT: `${sessionTimeoutMs}ms` }),
       },
-      options,
-      cluster: this.#layout.cluster,
+      coordinator: {
+        endSessions: sessions => this.#endSessions(sessions),
+        takeTurn: async release => this.#restarts?.takeTurn(release),
+        ownAddress: async () => this.#ownAddress,
+        onAnswer: answer => this.#restarts?.onAnswer(answer),
+        onChange: () => this.#onChange(),
+      },
       platform: this.#platform,
       logger: this.#logger,
-      files: this.#files,
-      ports: new ReplicaPorts(options.ports),
-      findListener: async port => findListener(port, await this.#ownAddress),
-      stablePort: () => this.#stablePort,
-      endSessions: sessions => this.#endSessions(sessions),
-      takeTurn: async release => this.#restarts?.takeTurn(release),
-      isProgramStopped: () => this.#releaseState?.restarts?.isStopped === true,
-      onChange: () => this.#onChange(),
+    })
+    this.#planner = new Planner({
+      layout: this.#layout,
+      agentId: this.id,
+      program: options.name,
+      isCommand: isCommand(options),
+      logger: this.#logger,
+      isRestartRequested: () => this.#restarts?.isRequested !== false,
+      onPlan: plan => this.#follow(plan),
     })
   }
 
@@ -155,18 +129,8 @@ export class Agent {
       throw new UsageError(
         'an agent needs the option `nodes`: how many replicas it keeps alive, such as nodes: 1',
       )
-    const { listen, name } = this.#options
-    const openStablePort = this.#options.openStablePort ?? portOpener()
-    if (listen !== undefined)
-      this.#stablePort = await this.#unlessClosed(
-        openStablePort(listen, this.#logger, event => this.#replicas.onPortEvent(event)),
-      )
-    void this.#watchUsage()
-    const prepared = this.#files.prepare()
-    // A command must not run on a drained host. Nodes get no work there, so they start at once.
-    this.#awaitsPlan = isCommand(this.#options)
-    if (!this.#awaitsPlan)
-      this.#replicas.step({ type: 'started', release: this.#files.onDisk(), settledId: undefined })
+    const { name } = this.#options
+    await this.#supervisor.open()
     this.scale(this.#options.nodes)
     const connecting = ZooKeeper.connect(this.#options.connect, {
       ...sessionOptions(this.#options),
@@ -180,29 +144,28 @@ export class Agent {
     const tellConnection = (): void => {
       const hasServers = zk.state === 'connected'
       if (hasServers) this.#ownAddress = reachableAddress(zk).catch(() => zk.localAddress)
-      this.#replicas.step({ type: 'connection', hasServers })
+      this.#supervisor.setConnected(hasServers)
     }
     zk.on('state', tellConnection)
     tellConnection()
     await orAborted(this.#register(zk), signal)
-    await orAborted(prepared, signal)
-    if (isCommand(this.#options) || name !== undefined) await orAborted(this.#followFleet(zk), signal)
-    else this.#followPlan(zk).catch(this.#warn('the agent cannot follow the plan'))
+    if (isCommand(this.#options) || name !== undefined) await orAborted(this.#planner.followFleet(zk), signal)
+    else
+      this.#planner
+        .followLeader(zk, this.#closing.signal)
+        .catch(this.#warn('the agent cannot follow the plan'))
     this.#restarts = new Restarts({
       zk,
       layout: this.#layout,
       agentId: this.id,
       program: name,
-      replicas: this.#replicas,
+      supervisor: this.#supervisor,
       logger: this.#logger,
       signal: this.#closing.signal,
-      onChange: () => {
-        if (this.#releaseState !== undefined) this.#followReleases(this.#releaseState)
-        this.#onChange()
-      },
+      onChange: () => this.#planner.replan(),
     })
     this.#restarts.serve().catch(this.#warn('the agent cannot take requests to restart'))
-    await Promise.all([...this.#replicas.processes.values()].map(({ spawned }) => spawned))
+    await this.#supervisor.spawned()
   }
 
   async #unlessClosed<Resource extends { close(): Promise<void> }>(
@@ -212,21 +175,6 @@ export class Agent {
     if (this.#lifecycle.state === 'started') return resource
     await resource.close()
     throw new ClosedError('the agent')
-  }
-
-  async #watchUsage(): Promise<void> {
-    const { signal } = this.#closing
-    const hasLimit = this.#options.maxMemoryBytes !== undefined
-    for (let pauseMs = MEMORY_INTERVAL_MS; ; pauseMs = hasLimit ? MEMORY_INTERVAL_MS : USAGE_INTERVAL_MS) {
-      await sleep(this.#platform.clock, pauseMs, signal).catch(() => {})
-      if (signal.aborted) return
-      const live = [...this.#replicas.processes].flatMap(([{ id, process, state }, { family }]) =>
-        process?.pid === undefined || state === 'exited' ? [] : [[id, family!] as const],
-      )
-      const memory = await this.#usage.sample(new Map(live))
-      if (hasLimit) this.#replicas.step({ type: 'measured', memory })
-      this.#onChange()
-    }
   }
 
   /** An agent of nodes keeps working if the registration fails. Only the cluster status is incomplete. */
@@ -244,7 +192,10 @@ export class Agent {
       this.#logger.log('warn', 'another session has the id of this agent', {
         advice: "without an operator's secret, the agent waits until that session ends",
       })
-    this.#registration = new PersistentNode(zk, path, { data: this.#record(), ensureParent })
+    this.#registration = new PersistentNode(zk, path, {
+      data: this.#record(this.#supervisor.snapshot()),
+      ensureParent,
+    })
     this.#registration.on('refused', warn)
     await this.#registration.start().catch(isCommand(this.#options) ? undefined : warn)
   }
@@ -253,88 +204,10 @@ export class Agent {
     return error => this.#logger.log('warn', message, { error: messageOf(error) })
   }
 
-  async #followPlan(zk: ZooKeeper): Promise<void> {
-    for await (const { data } of new SharedValue(zk, this.#layout.plan).observe({
-      signal: this.#closing.signal,
-    })) {
-      if (this.#fleet !== undefined) return
-      const { agents, spared } = decodePlan(data)
-      this.#plan(spared?.includes(this.id) ? undefined : agents[this.id], [])
-    }
-  }
-
-  async #followFleet(zk: ZooKeeper): Promise<void> {
-    this.#fleet = new FleetView(zk, this.#layout, this.#options.name)
-    await this.#fleet.start(state => {
-      this.#warnOfOldLeader(state)
-      // Between two sessions, the agent is not in the list.
-      const self = state.agents.find(({ agentId }) => agentId === this.id)
-      if (self === undefined) return
-      this.#spared = isSpared(self, state.settings.target) ? { self, state } : undefined
-      if (isCommand(this.#options)) this.#followReleases(state)
-      const share = shareOf(self, this.size, state, this.#ownSize)
-      this.#replicas.step({ type: 'fleet', ...readinessElsewhere(self, share, state) })
-      this.#plan(share, state.settings.drained)
-      // This follows the plan, so that no record shows a started program with the share of a stopped one.
-      this.#isStopped = state.restarts?.isStopped === true
-      this.#onChange()
-    }, this.#warn('the settings of the fleet are not applied'))
-    this.#onChange()
-  }
-
-  /** Tells the supervisor what the other hosts run. The first call chooses the release to start with. */
-  #followReleases(state: FleetState): void {
-    const { name: program } = this.#options
-    const { agents, restarts = { hosts: [] } } = state
-    const peers = agents.filter(agent => agent.program === program && agent.agentId !== this.id)
-    const others = peers.flatMap(releasesOf)
-    const { last } = restarts
-    const { comparesFolders } = this.#files
-    if (this.#releaseState === undefined) {
-      const first = this.#files.first(last)
-      const restartId = restartIdAtStart(
-        { host: hostname(), folder: first.info.folder, comparesFolders },
-        restarts,
-        others,
-      )
-      const release = { ...first, info: { ...first.info, restartId } }
-      this.#replicas.step({ type: 'started', release, settledId: restartId })
-    }
-    this.#releaseState = state
-    const isRestarting =
-      this.#restarts?.isRequested !== false || peers.some(({ rollout }) => rollout !== undefined)
-    this.#replicas.step({ type: 'fleetReleases', last, others, comparesFolders, isRestarting })
-  }
-
-  #warnOfOldLeader({ plan, hasCandidates }: FleetState): void {
-    const isOld = hasCandidates && plan !== NO_PLAN && plan.programs === undefined
-    if (isOld && !this.#hasOldLeader && this.#options.name !== undefined)
-      this.#logger.log(
-        'warn',
-        'the leader is older than 0.7.0, so it neither shows nor autoscales named programs',
-        {
-          advice: 'upgrade the hub or the nodes',
-        },
-      )
-    this.#hasOldLeader = isOld
-  }
-
-  #plan(size: number | undefined, drained: readonly string[]): void {
-    if (!this.#awaitsPlan && size === this.#plannedSize && drained.join('\n') === this.#drained.join('\n'))
-      return
-    this.#awaitsPlan = false
-    this.#plannedSize = size
-    this.#drained = drained
-    this.#desire()
-  }
-
-  #desire(): void {
-    if (this.#awaitsPlan) return
-    this.#replicas.step({
-      type: 'desired',
-      count: this.size,
-      vacant: this.#replicas.views.placesNamed(this.#drained),
-    })
+  #follow(plan: HostPlan): void {
+    this.#supervisor.follow(plan)
+    // This follows the plan, so that no record shows a started program with the share of a stopped one.
+    this.#isStopped = plan.isStopped === true
     this.#onChange()
   }
 
@@ -345,7 +218,7 @@ export class Agent {
 
   /** How many replicas the agent keeps alive. */
   get size(): number {
-    return this.#awaitsPlan ? 0 : (this.#plannedSize ?? this.#ownSize)
+    return this.#planner.size
   }
 
   /**
@@ -357,9 +230,8 @@ export class Agent {
       throw new UsageError(
         `an agent's number of \`nodes\` must be a whole number from 0, it is ${inspect(size)}`,
       )
-    this.#ownSize = size
-    if (this.#spared !== undefined) this.#plannedSize = shareOf(this.#spared.self, size, this.#spared.state)
-    this.#desire()
+    this.#planner.scale(size)
+    this.#supervisor.order({ type: 'retry' })
   }
 
   /**
@@ -378,13 +250,13 @@ export class Agent {
     checkOptions('restart', options, { trialMs: true, signal: true })
     const trialMs = trialOf(options)
     if (this.#lifecycle.state === 'latent') return
-    const failure = await this.#replicas.restart(trialMs, options.signal)
+    const failure = await this.#supervisor.restart(trialMs, options.signal)
     if (failure !== undefined) throw restartFailed(failure)
   }
 
   /** Every place, in order. */
   nodes(): readonly AgentNode[] {
-    return this.#replicas.views.nodes()
+    return this.#supervisor.snapshot().nodes
   }
 
   /**
@@ -392,18 +264,12 @@ export class Agent {
    * `false` if there is no such replica.
    */
   signalCopy(name: string, signal: NodeJS.Signals): boolean {
-    const { processes, views } = this.#replicas
-    const replica = [...processes.keys()].find(each => each.state !== 'exited' && views.nameOf(each) === name)
-    if (replica === undefined) return false
-    if (signal === 'SIGKILL') this.#replicas.tell(replica, { type: 'killedOnPurpose' })
-    if (signal === 'SIGTERM') this.#replicas.tell(replica, { type: 'stop' })
-    else processes.get(replica)!.family?.signal(signal)
-    return true
+    return this.#supervisor.signal(name, signal)
   }
 
   /** Calls the listener for each event of this name. Returns a function that removes the listener. */
   on<Name extends keyof AgentEvents>(name: Name, listener: (event: AgentEvents[Name]) => void): () => void {
-    return this.#replicas.events.on(name, listener)
+    return this.#supervisor.on(name, listener)
   }
 
   /**
@@ -413,12 +279,11 @@ export class Agent {
   close(): Promise<void> {
     return this.#lifecycle.close(async () => {
       this.#closing.abort(new ClosedError('the agent'))
-      await this.#replicas.close()
-      await this.#stablePort?.close()
+      await this.#supervisor.close()
       this.#closed.abort(new ClosedError('the agent'))
       // The znode of the agent disappears with the session.
       await this.#zk?.close()
-      await this.#fleet?.close()
+      await this.#planner.close()
     })
   }
 
@@ -439,39 +304,32 @@ export class Agent {
 
   #onChange(): void {
     if (this.#registration === undefined) return
-    if (
-      this.#fleet === undefined &&
-      this.#replicas.table.ready.some(({ reports }) => reports.member === undefined)
-    )
-      this.#followFleet(this.#zk!).catch(this.#warn('the agent cannot follow the plan'))
-    const record = this.#record()
+    const snapshot = this.#supervisor.snapshot()
+    if (snapshot.hasReadyService && !this.#planner.followsFleet)
+      this.#planner.followFleet(this.#zk!).catch(this.#warn('the agent cannot follow the plan'))
+    const record = this.#record(snapshot)
     if (record === this.#publishedRecord) return
     this.#publishedRecord = record
     // The registration reports refusals itself.
     this.#registration.setData(record).catch(() => {})
   }
 
-  #record(): string {
-    const health = this.#replicas.views.health(this.#platform.clock.nowMs())
+  #record({ nodes, copies, furtherNodes, onlyServes, rollout, health }: SupervisorSnapshot): string {
     const record: StoredAgent = {
       program: this.#options.name,
       host: hostname(),
       pid: process.pid,
       capacity: availableParallelism(),
-      nodes: this.nodes().flatMap(({ nodeId }) => nodeId ?? []),
-      copies: this.#replicas.describe(),
-      furtherNodes: this.#replicas.views.furtherNodes(),
-      runsService: isCommand(this.#options) || this.#fleet !== undefined,
-      onlyServes: this.#replicas.views.onlyServes,
+      nodes: nodes.flatMap(({ nodeId }) => nodeId ?? []),
+      copies,
+      furtherNodes,
+      runsService: isCommand(this.#options) || this.#planner.followsFleet,
+      onlyServes,
       rollsBack: this.#options.rollback === true,
-      rollout: this.#replicas.views.rollout,
+      rollout,
       isStopped: this.#isStopped || undefined,
-      ownReplicas: this.#isStopped ? this.#ownSize : undefined,
-      health: {
-        ...health,
-        problem: (this.size > 0 && this.#replicas.portProblem) || health.problem,
-        ...this.#usage.total,
-      },
+      ownReplicas: this.#isStopped ? this.#planner.ownSize : undefined,
+      health,
     }
     return encodeAgentRecord(record, this.#restarts?.answer)
   }

@@ -1,7 +1,7 @@
 import type { ZooKeeper } from '@conclave/client'
 import { messageOf, type Logger } from '@conclave/core'
 import { Lock, RECIPE_ROOTS, SharedValue } from '@conclave/recipes'
-import type { Replicas, RestartAnswer } from '@conclave/supervisor'
+import type { RestartAnswer, Supervisor } from '@conclave/supervisor'
 import type { ClusterLayout } from '../base/znodes/layout.ts'
 import { isCommitted } from '../base/znodes/restart-record.ts'
 import { decodeRequest, readRestartRecord } from '../operations/fleet/restart-request.ts'
@@ -11,7 +11,7 @@ export interface RestartsOptions {
   readonly layout: ClusterLayout
   readonly agentId: string
   readonly program: string | undefined
-  readonly replicas: Replicas
+  readonly supervisor: Supervisor
   readonly logger: Logger
   /** Aborts when the agent begins to close. */
   readonly signal: AbortSignal
@@ -31,14 +31,15 @@ export class Restarts {
     this.#options = options
   }
 
+  onAnswer(answer: RestartAnswer): void {
+    if (answer.id === this.#servedId) this.answer = answer
+  }
+
   /** Runs until the signal aborts. */
   async serve(): Promise<void> {
-    const { zk, layout, agentId, program, replicas, signal, onChange } = this.#options
+    const { zk, layout, agentId, program, supervisor, signal, onChange } = this.#options
     let open: string | undefined
     let announced: string | undefined
-    replicas.onAnswer = answer => {
-      if (answer.id === this.#servedId) this.answer = answer
-    }
     signal.addEventListener('abort', () => {
       if (open !== undefined && this.answer?.id !== open)
         this.answer = { id: open, problem: 'the agent shuts down' }
@@ -54,12 +55,18 @@ export class Restarts {
       // The restart may fail before it reaches this host, whose link already names the new release.
       if (id !== announced && commits && !isCanary && request.program === (program ?? null)) {
         announced = id
-        replicas.distrustDisk()
+        supervisor.order({ type: 'distrustDisk' })
       }
       if (id !== undefined && id !== this.#servedId && request.agentId === agentId) {
         open = this.#servedId = id
         // Callers up to 0.7.0 neither commit nor say whether they restart all hosts.
-        replicas.step({ type: 'restart', id, trialMs, awaitsCommit: commits, isCanary: isCanary || !commits })
+        supervisor.order({
+          type: 'restart',
+          id,
+          trialMs,
+          awaitsCommit: commits,
+          isCanary: isCanary || !commits,
+        })
       }
       onChange()
     }
@@ -85,12 +92,12 @@ export class Restarts {
 
   /** The request has ended. Only a restart that this host has passed can have been committed. */
   async #conclude(id: string): Promise<void> {
-    const { zk, layout, program, replicas, signal } = this.#options
-    const { restartId, phase } = replicas.views.rollout ?? {}
+    const { zk, layout, program, supervisor, signal } = this.#options
+    const { restartId, phase } = supervisor.snapshot().rollout ?? {}
     const record =
       restartId === id && phase === 'passed'
         ? await readRestartRecord({ zk, layout }, program, signal).catch(() => undefined)
         : undefined
-    replicas.step({ type: 'outcome', id, isCommitted: record !== undefined && isCommitted(record, id) })
+    supervisor.order({ type: 'outcome', id, isCommitted: record !== undefined && isCommitted(record, id) })
   }
 }

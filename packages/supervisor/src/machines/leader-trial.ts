@@ -2,7 +2,7 @@
 // elections over to the successor. If the successor fails as leader, the old replica therefore leads again.
 // Before the handover, the stable port drains the old replica, because some programs exit when their term ends.
 
-import type { ReplicaMachine } from './replica-machine.ts'
+import type { ReplicaView } from './replica-machine.ts'
 
 /** How long after its first trial a successor may take to become a candidate. */
 export const CANDIDACY_TIMEOUT_MS = 5_000
@@ -12,7 +12,7 @@ const MIN_LEADER_TRIAL_MS = 500
 
 export interface HandOverEffect {
   readonly type: 'handOver'
-  readonly replica: ReplicaMachine
+  readonly replica: ReplicaView
   readonly election: string
   /** The successor's `CandidateReport.address`. */
   readonly to: string
@@ -21,8 +21,8 @@ export interface HandOverEffect {
 /** See `ReplicaTable.relieve`. */
 export interface RelieveEffect {
   readonly type: 'relieve'
-  readonly replica: ReplicaMachine
-  readonly successor: ReplicaMachine
+  readonly replica: ReplicaView
+  readonly successor: ReplicaView
 }
 
 type TrialEffect = HandOverEffect | RelieveEffect
@@ -32,8 +32,8 @@ export class LeaderTrial {
   warning: string | undefined
   /** `undefined` once the trial is over. */
   wakeAtMs: number | undefined
-  readonly #old: ReplicaMachine
-  readonly #next: ReplicaMachine
+  readonly #old: ReplicaView
+  readonly #next: ReplicaView
   readonly #times: { readonly trialMs: number; readonly timeoutMs: number }
   #phase: 'queueing' | 'draining' | 'handingOver' | 'leading' = 'queueing'
   /** The elections that the successor has yet to win. */
@@ -41,8 +41,8 @@ export class LeaderTrial {
 
   /** `timeoutMs` limits the old leader's drain and handover. */
   constructor(
-    old: ReplicaMachine,
-    next: ReplicaMachine,
+    old: ReplicaView,
+    next: ReplicaView,
     times: { readonly trialMs: number; readonly timeoutMs: number },
     nowMs: number,
   ) {

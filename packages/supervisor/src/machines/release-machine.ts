@@ -5,8 +5,8 @@ import { assert, type Machine } from '@conclave/core'
 import { describeRelease, type RolloutInfo } from './status.ts'
 import { haveSameRecipe, type Release } from './release.ts'
 import { MixedReleases, type FleetReleases } from './mixed-releases.ts'
-import type { ReplicaMachine } from './replica-machine.ts'
-import type { ReplicaTable } from './replica-table.ts'
+import type { ReplicaView } from './replica-machine.ts'
+import type { TableView } from './replica-table.ts'
 import { firstFailure, type Rollout, type RolloutEffect } from './rollout-machine.ts'
 
 export interface RestartOrder {
@@ -59,7 +59,7 @@ interface Restart extends RestartOrder {
   /** Set if the agent catches up with a restart that it has missed. Only a folder of this name will do. */
   readonly folder?: string | undefined
   release?: Release
-  successors: readonly ReplicaMachine[]
+  successors: readonly ReplicaView[]
   readonly warnings: string[]
   failure?: string | undefined
   watchUntilMs?: number
@@ -77,7 +77,7 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
   wakeAtMs: number | undefined
   /** The last committed release. With `rollback`, healing and scaling start it. */
   good: Release | undefined
-  readonly #table: ReplicaTable
+  readonly #table: TableView
   readonly #mixed = new MixedReleases()
   #queue: readonly RestartOrder[] = []
   #current: Restart | undefined
@@ -93,7 +93,7 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
   /** The IDs of the replicas that lead, and the time of their last change. */
   #leaders = { ids: '', sinceMs: -Infinity }
 
-  constructor(table: ReplicaTable) {
+  constructor(table: TableView) {
     this.#table = table
   }
 

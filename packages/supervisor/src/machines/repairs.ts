@@ -1,13 +1,13 @@
 // Chooses the replicas to replace although they run: those above the memory limit, and with `failOpen` those that fail their check.
 
-import type { ReplicaMachine } from './replica-machine.ts'
-import type { ReplicaTable } from './replica-table.ts'
+import type { ReplicaView } from './replica-machine.ts'
+import type { TableView } from './replica-table.ts'
 
 /** The pause after the successor of a repair has failed. */
 export const RETRY_DELAY_MS = 30_000
 
 export interface Repair {
-  readonly replica: ReplicaMachine
+  readonly replica: ReplicaView
   readonly cause: 'check' | 'memory'
   readonly problem: string
   /** The replica is needed, so it stays until its successor is fit. */
@@ -15,15 +15,15 @@ export interface Repair {
 }
 
 export class Repairs {
-  readonly #table: ReplicaTable
+  readonly #table: TableView
   /** The replicas above the memory limit, the largest first. */
-  #tooLarge: readonly (readonly [replica: ReplicaMachine, problem: string])[] = []
+  #tooLarge: readonly (readonly [replica: ReplicaView, problem: string])[] = []
   /** Repairs that need an overlap pause until then. */
   #pausedUntilMs = -Infinity
   /** The replica that was stopped last. The next stop waits for its successor. */
-  #stopped: ReplicaMachine | undefined
+  #stopped: ReplicaView | undefined
 
-  constructor(table: ReplicaTable) {
+  constructor(table: TableView) {
     this.#table = table
   }
 
@@ -48,7 +48,7 @@ export class Repairs {
     this.#pausedUntilMs = nowMs + RETRY_DELAY_MS
   }
 
-  onStopped(replica: ReplicaMachine): void {
+  onStopped(replica: ReplicaView): void {
     if (replica.isInstalled && replica.wasUp) this.#stopped = replica
   }
 

@@ -5,13 +5,13 @@ import type { ShardsReport } from '@conclave/core'
 import { LeaderTrial, type HandOverEffect, type RelieveEffect } from './leader-trial.ts'
 import type { Release } from './release.ts'
 import { Stage } from './readiness.ts'
-import type { ReplicaMachine } from './replica-machine.ts'
-import type { LaunchOptions, ReplicaTable } from './replica-table.ts'
+import type { ReplicaView } from './replica-machine.ts'
+import type { LaunchOptions, TableView } from './replica-table.ts'
 import { ShardTrial } from './shard-trial.ts'
 
 /** The supervisor applies each of these to the table before the replacement continues. */
 export type ReplacementEffect =
-  | { readonly type: 'probe'; readonly replica: ReplicaMachine }
+  | { readonly type: 'probe'; readonly replica: ReplicaView }
   | ({ readonly type: 'launchBeside'; readonly place: number } & LaunchOptions)
   /** The healer stops the replica of this place, and then starts another. */
   | { readonly type: 'relaunch'; readonly place: number }
@@ -19,8 +19,8 @@ export type ReplacementEffect =
   | { readonly type: 'askTurn' }
   | RelieveEffect
   | HandOverEffect
-  | { readonly type: 'promote'; readonly replica: ReplicaMachine }
-  | { readonly type: 'stop'; readonly replica: ReplicaMachine; readonly problem?: string | undefined }
+  | { readonly type: 'promote'; readonly replica: ReplicaView }
+  | { readonly type: 'stop'; readonly replica: ReplicaView; readonly problem?: string | undefined }
 
 export interface ReplacementPlan {
   /** `check` and `memory` are repairs. They end without a successor if the program allows no overlap. */
@@ -39,7 +39,7 @@ type Phase =
   | { readonly name: 'launching'; readonly isBeside: boolean }
   | {
       readonly name: 'trial'
-      readonly next: ReplicaMachine
+      readonly next: ReplicaView
       /** When the successor must be fit. */
       deadlineMs: number | undefined
       wasUp: boolean
@@ -48,23 +48,23 @@ type Phase =
       leaderTrial?: LeaderTrial | undefined
       shardTrial?: ShardTrial | undefined
     }
-  | { readonly name: 'retiring'; readonly surplus: ReplicaMachine }
+  | { readonly name: 'retiring'; readonly surplus: ReplicaView }
 
 /** A replica that hangs explains itself better, so its own start timeout must come first. */
 const TIMEOUT_FACTOR = 2
 
 export class Replacement {
   /** Set once the successor has been launched. */
-  next: ReplicaMachine | undefined
+  next: ReplicaView | undefined
   /** Set as soon as the successor has failed. It may still be shutting down. */
   failure: string | undefined
   /** Why the successor had no leader trial, or no shard trial. */
   warning: string | undefined
   wakeAtMs: number | undefined
-  readonly #table: ReplicaTable
+  readonly #table: TableView
   readonly #plan: ReplacementPlan
   readonly #timeoutMs: number
-  #old: ReplicaMachine
+  #old: ReplicaView
   #phase: Phase = { name: 'new' }
   /** The answer to the probe of the old replica. */
   #listens: boolean | undefined
@@ -73,7 +73,7 @@ export class Replacement {
   /** Without an overlap, the shards that the old replica served before it stopped. */
   #servedShards: readonly ShardsReport[] = []
 
-  constructor(table: ReplicaTable, old: ReplicaMachine, plan: ReplacementPlan) {
+  constructor(table: TableView, old: ReplicaView, plan: ReplacementPlan) {
     this.#table = table
     this.#old = old
     this.#plan = plan
@@ -93,7 +93,7 @@ export class Replacement {
     return this.#phase.name === 'launching' && !this.#phase.isBeside && place === this.#old.place
   }
 
-  onProbed(replica: ReplicaMachine, listens: boolean): void {
+  onProbed(replica: ReplicaView, listens: boolean): void {
     if (replica === this.#old && this.#phase.name === 'probing') this.#listens = listens
   }
 
@@ -160,7 +160,7 @@ export class Replacement {
     return next === undefined ? this.#finish() : this.#try(next, nowMs)
   }
 
-  #try(next: ReplicaMachine, nowMs: number): readonly ReplacementEffect[] {
+  #try(next: ReplicaView, nowMs: number): readonly ReplacementEffect[] {
     this.next = next
     this.#phase = { name: 'trial', next, wasUp: false, deadlineMs: nowMs + TIMEOUT_FACTOR * this.#timeoutMs }
     return []
@@ -219,7 +219,7 @@ export class Replacement {
   /** The last part of a trial. `present` has the place, so without an overlap it is the successor itself. */
   #tryShards(
     trial: Extract<Phase, { name: 'trial' }>,
-    present: ReplicaMachine,
+    present: ReplicaView,
     nowMs: number,
   ): readonly ReplacementEffect[] | undefined {
     const { next } = trial
@@ -240,7 +240,7 @@ export class Replacement {
   }
 
   /** Returns why the successor cannot take over yet. */
-  #obstacleOf(next: ReplicaMachine): string | undefined {
+  #obstacleOf(next: ReplicaView): string | undefined {
     if (!next.wasUp) return 'it is not up'
     const needsReadiness = next.isInstalled ? this.#neededReadiness : this.#needsReadiness()
     const doubt = next.doubt(needsReadiness ? [] : ['instance'])
@@ -267,7 +267,7 @@ export class Replacement {
     return this.abort()
   }
 
-  #retire(surplus: ReplicaMachine, problem?: string): readonly ReplacementEffect[] {
+  #retire(surplus: ReplicaView, problem?: string): readonly ReplacementEffect[] {
     this.#phase = { name: 'retiring', surplus }
     return [{ type: 'stop', replica: surplus, problem }]
   }
@@ -280,7 +280,7 @@ export class Replacement {
 
 /** Returns why a successor that was fit counts as failed. A single failed check is no failure. A corrupt shard must not stop a rollback or a repair. */
 export function failureOf(
-  replica: ReplicaMachine,
+  replica: ReplicaView,
   cause: ReplacementPlan['cause'] = 'restart',
 ): string | undefined {
   const { ending, isFailing, problem, reports } = replica

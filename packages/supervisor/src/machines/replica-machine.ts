@@ -14,7 +14,7 @@ import { FreezeWatch } from './freeze-watch.ts'
 import { Stage, whyNotUp, type StartTimeout } from './readiness.ts'
 import type { Release } from './release.ts'
 import type { ReplicaEffect, ReplicaEvent } from './replica-events.ts'
-import { CHANNEL, ReplicaReports, type Sender } from './replica-reports.ts'
+import { CHANNEL, ReplicaReports, type ReportsView, type Sender } from './replica-reports.ts'
 import type { SupervisorSettings } from './settings.ts'
 
 /** What a replica knows of its agent. */
@@ -44,6 +44,11 @@ export const SILENCE_TIMEOUT_MS = 5_000
 const MAX_TIMER_DELAY_MS = 100
 /** How often the agent probes a replica that has refused a connection. */
 export const REFUSED_PROBE_INTERVAL_MS = 250
+
+/** What others see of a replica. Only `SupervisorMachine` steps it. */
+export interface ReplicaView extends Readonly<Omit<ReplicaMachine, 'step' | 'reports'>> {
+  readonly reports: ReportsView
+}
 
 export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
   readonly id: number

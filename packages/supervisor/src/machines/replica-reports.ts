@@ -17,6 +17,12 @@ interface Thread {
   readonly shards: Map<string, ShardsReport>
 }
 
+/** The reports without the means to change them. */
+export type ReportsView = Readonly<
+  Omit<ReplicaReports, 'add' | 'forget' | 'declaredShards' | 'failedHandOvers'> &
+    Record<'declaredShards' | 'failedHandOvers', ReadonlySet<string>>
+>
+
 /** What the threads of a replica have said about their nodes, elections, service instances and shards. */
 export class ReplicaReports {
   /** Set once the replica is a member of a cluster. */

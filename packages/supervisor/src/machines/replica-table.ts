@@ -1,14 +1,14 @@
 import { commonStage, sharedStage, Stage, StartTimeout } from './readiness.ts'
 import type { Release } from './release.ts'
-import { ReplicaMachine, type Doubt } from './replica-machine.ts'
+import { ReplicaMachine, type Doubt, type ReplicaView } from './replica-machine.ts'
 import type { SupervisorSettings } from './settings.ts'
 
 /** One numbered position on a host. Its replicas follow each other. */
 export interface Place {
-  readonly replica: ReplicaMachine
+  readonly replica: ReplicaView
   readonly restarts: number
   /** The latest replica here that was up. */
-  lastUp?: ReplicaMachine | undefined
+  lastUp?: ReplicaView | undefined
   /** How far the next replica must get. It is fixed when `lastUp` begins to end, before others take over its roles. */
   expected?: Stage | undefined
   isUnusable?: boolean
@@ -38,13 +38,35 @@ export interface LaunchOptions {
 
 /** The two replicas of a leader trial. */
 interface Relief {
-  readonly old: ReplicaMachine
-  readonly successor: ReplicaMachine
+  readonly old: ReplicaView
+  readonly successor: ReplicaView
   /** Some programs pass the check of their registration only while they lead. */
   readonly tolerated: readonly Doubt[]
 }
 
-/** The replicas of one agent. The supervisor changes this table, and the rollout machine and the views read it. */
+/** What the other machines and the shell see of the table. */
+export interface TableView extends Readonly<
+  Pick<
+    ReplicaTable,
+    | 'settings'
+    | 'wanted'
+    | 'wantedAt'
+    | 'ready'
+    | 'beside'
+    | 'hasSparePort'
+    | 'hasServers'
+    | 'hasTurn'
+    | 'isReadyElsewhere'
+  >
+> {
+  readonly startTimeout: Pick<StartTimeout, 'ms'>
+  readonly running: ReadonlyMap<number, ReplicaView>
+  readonly places: ReadonlyMap<number, Readonly<Place>>
+  readonly sorted: readonly Readonly<Place>[]
+  placeOf(replica: ReplicaView): Readonly<Place> | undefined
+}
+
+/** The replicas of one agent. Only `SupervisorMachine` changes this table. */
 export class ReplicaTable {
   readonly settings: SupervisorSettings
   readonly startTimeout: StartTimeout
@@ -70,16 +92,16 @@ export class ReplicaTable {
   }
 
   /** The present replica of each place that should have one. */
-  get wanted(): readonly ReplicaMachine[] {
+  get wanted(): readonly ReplicaView[] {
     return this.sorted.map(({ replica }) => replica).filter(({ place }) => includes(this.filled, place))
   }
 
-  get ready(): readonly ReplicaMachine[] {
+  get ready(): readonly ReplicaView[] {
     return this.wanted.filter(({ state }) => state === 'ready')
   }
 
   /** The replicas that get new requests from the stable port. */
-  get routed(): readonly ReplicaMachine[] {
+  get routed(): readonly ReplicaView[] {
     const relief = this.#relief
     const ready = this.ready.filter(replica => replica !== relief?.old)
     if (ready.length > 0) return ready
@@ -87,7 +109,7 @@ export class ReplicaTable {
   }
 
   /** The old replica of a leader trial, once it has drained. The port retries a request there if the successor dies. */
-  get standby(): ReplicaMachine | undefined {
+  get standby(): ReplicaView | undefined {
     const old = this.#relief?.old
     return old?.isFallback && !old.isBeingRelieved ? old : undefined
   }
@@ -96,7 +118,7 @@ export class ReplicaTable {
    * Takes an old leader out of the routes while its successor is on trial and can serve. Either may exit when the lead moves,
    * so the successor gets requests only if no other replica is ready.
    */
-  relieve(old: ReplicaMachine, successor: ReplicaMachine): void {
+  relieve(old: ReplicaView, successor: ReplicaView): void {
     this.#lastRelief = { old, successor, tolerated: successor.doubt() === undefined ? [] : ['instance'] }
   }
 
@@ -108,7 +130,7 @@ export class ReplicaTable {
   }
 
   /** The successor that runs beside the replica of its place. */
-  get beside(): ReplicaMachine | undefined {
+  get beside(): ReplicaView | undefined {
     return [...this.running.values()].find(({ isInstalled }) => !isInstalled)
   }
 
@@ -118,18 +140,18 @@ export class ReplicaTable {
     )
   }
 
-  wantedAt(place: number): ReplicaMachine | undefined {
+  wantedAt(place: number): ReplicaView | undefined {
     return includes(this.filled, place) ? this.places.get(place)?.replica : undefined
   }
 
   /** Returns `undefined` for a replica that does not have its place. */
-  placeOf(replica: ReplicaMachine): Place | undefined {
+  placeOf(replica: ReplicaView): Place | undefined {
     const place = this.places.get(replica.place)
     return place?.replica === replica ? place : undefined
   }
 
   /** Adds a replica that has no place yet. */
-  add(place: number, { release, atLeast = Stage.runs, mayHang = false }: LaunchOptions = {}): ReplicaMachine {
+  add(place: number, { release, atLeast = Stage.runs, mayHang = false }: LaunchOptions = {}): ReplicaView {
     const { settings, startTimeout } = this
     const { lastUp, expected } = this.places.get(place) ?? {}
     const common = expected ?? this.#commonStage()
@@ -150,7 +172,7 @@ export class ReplicaTable {
   }
 
   /** Gives a replica its place. Returns whether it replaces another. */
-  install(replica: ReplicaMachine): boolean {
+  install(replica: ReplicaView): boolean {
     const { lastUp, expected, restarts = -1 } = this.places.get(replica.place) ?? {}
     this.places.set(replica.place, { replica, restarts: restarts + 1, lastUp, expected })
     this.sorted = [...this.places.values()].sort((a, b) => a.replica.place - b.replica.place)
@@ -158,7 +180,7 @@ export class ReplicaTable {
   }
 
   /** Notes how far the replica of a place has got. Returns whether it has just come up. */
-  learnFrom(replica: ReplicaMachine): boolean {
+  learnFrom(replica: ReplicaView): boolean {
     this.#sendsReady ||= replica.hasSignalled
     const place = this.placeOf(replica)
     if (place === undefined || !replica.wasUp) return false

@@ -5,8 +5,8 @@ import { assert, type Machine } from '@conclave/core'
 import type { Release } from './release.ts'
 import { Repairs, type Repair } from './repairs.ts'
 import { failureOf, Replacement, type ReplacementEffect } from './replacement.ts'
-import type { ReplicaMachine } from './replica-machine.ts'
-import type { ReplicaTable } from './replica-table.ts'
+import type { ReplicaView } from './replica-machine.ts'
+import type { TableView } from './replica-table.ts'
 
 export interface Rollout {
   /** `restart` replaces every replica, with a leader trial. `converge` brings each place up with the release. */
@@ -25,7 +25,7 @@ export type RolloutEvent =
   | { readonly type: 'cancel' }
   /** The resident memory of replicas, by id. */
   | { readonly type: 'measured'; readonly memory: ReadonlyMap<number, number> }
-  | { readonly type: 'probed'; readonly replica: ReplicaMachine; readonly listens: boolean }
+  | { readonly type: 'probed'; readonly replica: ReplicaView; readonly listens: boolean }
   /** The table may have changed, or `wakeAtMs` has come. */
   | { readonly type: 'changed' }
 
@@ -39,7 +39,7 @@ export type RolloutEffect =
   | {
       readonly type: 'finished'
       readonly failure: string | undefined
-      readonly successors: readonly ReplicaMachine[]
+      readonly successors: readonly ReplicaView[]
       readonly warnings: readonly string[]
     }
 
@@ -48,7 +48,7 @@ interface RunningRollout extends Rollout {
   readonly isDone: (place: number) => boolean
   readonly visited: Set<number>
   /** A version may also fail after its trial, so the rollout keeps watching these replicas. */
-  readonly successors: ReplicaMachine[]
+  readonly successors: ReplicaView[]
   readonly warnings: string[]
   failure?: string | undefined
 }
@@ -63,13 +63,13 @@ interface Current {
 /** Each step ends at its first effects, because they change the table. The supervisor sends `changed` until a step has none. */
 export class RolloutMachine implements Machine<RolloutEvent, RolloutEffect> {
   wakeAtMs: number | undefined
-  readonly #table: ReplicaTable
+  readonly #table: TableView
   readonly #repairs: Repairs
-  readonly #announced = new WeakSet<ReplicaMachine>()
+  readonly #announced = new WeakSet<ReplicaView>()
   #rollout: RunningRollout | undefined
   #current: Current | undefined
 
-  constructor(table: ReplicaTable) {
+  constructor(table: TableView) {
     this.#table = table
     this.#repairs = new Repairs(table)
   }
@@ -216,12 +216,12 @@ export class RolloutMachine implements Machine<RolloutEvent, RolloutEffect> {
 }
 
 /** Describes the first of these successors of a restart that has failed after its trial. */
-export function firstFailure(successors: readonly ReplicaMachine[]): string | undefined {
+export function firstFailure(successors: readonly ReplicaView[]): string | undefined {
   const failed = successors.find(replica => failureOf(replica) !== undefined)
   return failed && describeFailure('restart', failed, failureOf(failed)!)
 }
 
-function describeFailure(kind: Rollout['kind'], { place }: ReplicaMachine, failure: string): string {
+function describeFailure(kind: Rollout['kind'], { place }: ReplicaView, failure: string): string {
   return kind === 'restart'
     ? `the restart has stopped, because the new replica ${place} has failed: ${failure}`
     : `replica ${place} has failed: ${failure}`
@@ -231,7 +231,7 @@ function describeFailure(kind: Rollout['kind'], { place }: ReplicaMachine, failu
  * Broken replicas come first, so that a second try with a bad version costs no further replica. Leaders come last, so that they
  * hand over only once. A handover in the user's election delays requests, so it outranks the lead of the cluster.
  */
-function rankOf({ state, isUp, reports: { leads, member, shardFailure } }: ReplicaMachine): number {
+function rankOf({ state, isUp, reports: { leads, member, shardFailure } }: ReplicaView): number {
   if (!isUp) return 0
   const office = leads.length > 0 ? 2 : Number(member?.role === 'leader')
   return (state === 'ready' && shardFailure === undefined ? 4 : 1) + office

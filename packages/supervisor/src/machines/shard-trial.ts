@@ -4,13 +4,13 @@
 
 import type { ShardsReport } from '@conclave/core'
 import { CANDIDACY_TIMEOUT_MS, type HandOverEffect } from './leader-trial.ts'
-import type { ReplicaMachine } from './replica-machine.ts'
-import type { ReplicaTable } from './replica-table.ts'
+import type { ReplicaView } from './replica-machine.ts'
+import type { TableView } from './replica-table.ts'
 
 export interface ShardTrialPlan {
   /** Without an overlap, this is `next`. */
-  readonly old: ReplicaMachine
-  readonly next: ReplicaMachine
+  readonly old: ReplicaView
+  readonly next: ReplicaView
   /** Without an overlap, the shards that the old replica served before it stopped. */
   readonly served: readonly ShardsReport[]
   /** Only a restart can fail this trial. */
@@ -23,7 +23,7 @@ export class ShardTrial {
   failure: string | undefined
   /** `undefined` once the trial is over. */
   wakeAtMs: number | undefined
-  readonly #table: ReplicaTable
+  readonly #table: TableView
   readonly #plan: ShardTrialPlan
   /** The paths of the shards that the old replica was asked to pass on. */
   #passed: readonly string[] | undefined
@@ -31,7 +31,7 @@ export class ShardTrial {
   readonly #summoned = new Set<string>()
   readonly #startMs: number
 
-  constructor(table: ReplicaTable, plan: ShardTrialPlan, nowMs: number) {
+  constructor(table: TableView, plan: ShardTrialPlan, nowMs: number) {
     this.#table = table
     this.#plan = plan
     this.#startMs = nowMs
@@ -120,6 +120,6 @@ export class ShardTrial {
   }
 }
 
-function reportOf({ reports }: ReplicaMachine, path: string): ShardsReport | undefined {
+function reportOf({ reports }: ReplicaView, path: string): ShardsReport | undefined {
   return reports.shards.find(report => report.path === path)
 }

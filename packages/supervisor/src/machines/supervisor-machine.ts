@@ -11,8 +11,15 @@ import type { Release } from './release.ts'
 import { ReleaseMachine, type ReleaseEffect, type ReleaseEvent } from './release-machine.ts'
 import type { Repair } from './repairs.ts'
 import type { ReplicaEffect, ReplicaEvent } from './replica-events.ts'
-import type { ReplicaMachine } from './replica-machine.ts'
-import { includes, ReplicaTable, sizeOf, type Desire, type LaunchOptions } from './replica-table.ts'
+import type { ReplicaView } from './replica-machine.ts'
+import {
+  includes,
+  ReplicaTable,
+  sizeOf,
+  type Desire,
+  type LaunchOptions,
+  type TableView,
+} from './replica-table.ts'
 import { RolloutMachine, type RolloutEffect, type RolloutEvent } from './rollout-machine.ts'
 import type { SupervisorSettings } from './settings.ts'
 
@@ -40,7 +47,7 @@ export type SupervisorEvent =
   | { readonly type: 'woke' }
 
 export type SupervisorEffect =
-  | ((ReplicaEffect | { readonly type: 'launch' | 'ended' }) & { readonly replica: ReplicaMachine })
+  | ((ReplicaEffect | { readonly type: 'launch' | 'ended' }) & { readonly replica: ReplicaView })
   | {
       readonly type: 'route'
       readonly endpoints: readonly Endpoint[]
@@ -57,8 +64,6 @@ export type SupervisorEffect =
 const NOTHING: Desire = { count: 0, vacant: [] }
 
 export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEffect> {
-  readonly table: ReplicaTable
-  readonly releases: ReleaseMachine
   readonly history = new FailureHistory()
   /** The agent's share. `undefined` until it is known. */
   desire: Desire | undefined
@@ -66,6 +71,8 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
   restarts = 0
   hasWorked = false
   hasJoined = false
+  readonly #table: ReplicaTable
+  readonly #releases: ReleaseMachine
   readonly #healer: HealerMachine
   readonly #rollout: RolloutMachine
   #life: 'open' | 'closing' | 'closed' = 'open'
@@ -81,16 +88,24 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
   #effects: SupervisorEffect[] = []
 
   constructor(settings: SupervisorSettings, random: Random) {
-    this.table = new ReplicaTable(settings)
+    this.#table = new ReplicaTable(settings)
     this.#healer = new HealerMachine(random, settings.healing)
-    this.#rollout = new RolloutMachine(this.table)
-    this.releases = new ReleaseMachine(this.table)
+    this.#rollout = new RolloutMachine(this.#table)
+    this.#releases = new ReleaseMachine(this.#table)
     this.#port = settings.hasStablePort ? 'open' : 'closed'
   }
 
+  get table(): TableView {
+    return this.#table
+  }
+
+  get releases(): Readonly<Omit<ReleaseMachine, 'step'>> {
+    return this.#releases
+  }
+
   get wakeAtMs(): number | undefined {
-    const deciders = this.#life === 'open' ? [this.#healer, this.#rollout, this.releases] : []
-    const times = [...deciders, ...this.table.running.values()].map(({ wakeAtMs = Infinity }) => wakeAtMs)
+    const deciders = this.#life === 'open' ? [this.#healer, this.#rollout, this.#releases] : []
+    const times = [...deciders, ...this.#table.running.values()].map(({ wakeAtMs = Infinity }) => wakeAtMs)
     const earliestMs = Math.min(...times, this.#isKeeping ? this.#keepUntilMs! : Infinity)
     return earliestMs === Infinity ? undefined : earliestMs
   }
@@ -104,13 +119,13 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
       this.#forgiveIfRecovered()
     } while (this.#roll({ type: 'changed' }) || this.#deploy({ type: 'changed' }))
     if (this.#life === 'closing') this.#close()
-    this.table.prune()
+    this.#table.prune()
     this.#route()
     return this.#effects
   }
 
   #handle(event: SupervisorEvent): void {
-    const { table } = this
+    const table = this.#table
     switch (event.type) {
       case 'desired':
         this.desire = { count: event.count, vacant: event.vacant }
@@ -131,7 +146,7 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
           this.#onReplicaEvent(table.running.get(id), { type: 'measured', memoryBytes })
         return void this.#roll(event)
       case 'located':
-        table.running.get(event.id)!.release = this.releases.identify(event.onDisk)
+        table.running.get(event.id)!.release = this.#releases.identify(event.onDisk)
         return
       case 'started':
       case 'restart':
@@ -154,7 +169,7 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
     }
   }
 
-  #onReplicaEvent(replica: ReplicaMachine | undefined, event: ReplicaEvent): void {
+  #onReplicaEvent(replica: ReplicaView | undefined, event: ReplicaEvent): void {
     if (replica === undefined || replica.state === 'exited') return
     this.#tell(replica, event)
     if (event.type === 'probed') this.#roll({ type: 'probed', replica, listens: event.host !== undefined })
@@ -162,30 +177,32 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
     // The failure of a replica on trial stops a restart, but is no outage.
     if (replica.isInstalled && !replica.ending!.isDismissed)
       this.history.onFailure(replica.place, replica.problem!, this.#nowMs, replica.isKilledOnPurpose)
-    const place = this.table.placeOf(replica)
+    const place = this.#table.placeOf(replica)
     // In a program that has worked, the cause is in its surroundings, and may pass.
     if (place !== undefined)
       place.isUnusable =
-        event.exit.code === USAGE_EXIT_CODE && !this.table.settings.isCommand && !this.hasWorked
+        event.exit.code === USAGE_EXIT_CODE && !this.#table.settings.isCommand && !this.hasWorked
   }
 
-  #tell(replica: ReplicaMachine, event: ReplicaEvent): void {
+  #tell({ id }: ReplicaView, event: ReplicaEvent): void {
+    const replica = this.#table.running.get(id)
+    if (replica === undefined) return
     const effects = replica.step({ ...event, nowMs: this.#nowMs })
     for (const effect of effects) {
       if (effect.type === 'drain') this.#route()
-      if (effect.type === 'kill' && this.table.placeOf(replica) !== undefined)
+      if (effect.type === 'kill' && this.#table.placeOf(replica) !== undefined)
         this.#heal({ type: 'silent', place: replica.place, reason: effect.reason })
       this.#effects.push({ ...effect, replica })
     }
     this.hasJoined ||= replica.reports.nodeIds.length > 0
-    if (!this.table.learnFrom(replica)) return
+    if (!this.#table.learnFrom(replica)) return
     this.hasWorked = true
     this.#heal({ type: 'reported', place: replica.place })
   }
 
-  #release(replica: ReplicaMachine): void {
-    const place = this.table.placeOf(replica)
-    this.table.running.delete(replica.id)
+  #release(replica: ReplicaView): void {
+    const place = this.#table.placeOf(replica)
+    this.#table.running.delete(replica.id)
     if (place !== undefined)
       this.#heal({ type: 'exited', place: replica.place, how: place.isUnusable ? 'usage' : 'died' })
     this.#effects.push({ type: 'ended', replica })
@@ -197,7 +214,7 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
       if (effect.type === 'decided') this.#effects.push(effect)
       if (effect.type === 'launch')
         this.#install(this.#launch(effect.place, { release: this.#rollout.releaseFor(effect.place) }))
-      if (effect.type === 'stop') this.#tell(this.table.places.get(effect.place)!.replica, { type: 'stop' })
+      if (effect.type === 'stop') this.#tell(this.#table.places.get(effect.place)!.replica, { type: 'stop' })
     }
   }
 
@@ -212,7 +229,7 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
   /** Returns whether the release machine has done anything. */
   #deploy(event: ReleaseEvent): boolean {
     if (this.#life !== 'open') return false
-    const effects = this.releases.step({ ...event, nowMs: this.#nowMs })
+    const effects = this.#releases.step({ ...event, nowMs: this.#nowMs })
     for (const effect of effects) {
       if (effect.type === 'rollOut' || effect.type === 'cancel') this.#roll(effect)
       else this.#effects.push(effect)
@@ -237,12 +254,12 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
       case 'finished':
         if (effect.failure === undefined && effect.successors.length > 0) this.history.onDeployed()
         if (this.#wantsTurn) this.#effects.push({ type: 'endTurn' })
-        this.#wantsTurn = this.table.hasTurn = false
+        this.#wantsTurn = this.#table.hasTurn = false
         return void this.#deploy(effect)
       case 'failed':
         return void this.#deploy(effect)
       case 'relieve':
-        this.table.relieve(effect.replica, effect.successor)
+        this.#table.relieve(effect.replica, effect.successor)
         return this.#tell(effect.replica, { type: 'relieve' })
       case 'handOver':
         this.#tell(effect.replica, { type: 'handingOver', election: effect.election })
@@ -261,14 +278,14 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
     if (cause === 'memory') this.history.onFailure(replica.place, problem, this.#nowMs)
   }
 
-  #launch(place: number, options: LaunchOptions): ReplicaMachine {
-    const replica = this.table.add(place, { ...options, release: options.release ?? this.releases.pinned })
+  #launch(place: number, options: LaunchOptions): ReplicaView {
+    const replica = this.#table.add(place, { ...options, release: options.release ?? this.#releases.pinned })
     this.#effects.push({ type: 'launch', replica })
     return replica
   }
 
-  #install(replica: ReplicaMachine): void {
-    if (this.table.install(replica)) this.restarts++
+  #install(replica: ReplicaView): void {
+    if (this.#table.install(replica)) this.restarts++
     this.#tell(replica, { type: 'installed' })
   }
 
@@ -282,9 +299,9 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
       this.#effects.push({ type: 'closePort' })
     }
     if (sizeOf(desire) === 0 && this.#port === 'closing') return
-    const { count, vacant } = this.table.filled
+    const { count, vacant } = this.#table.filled
     if (!isRepeated && desire.count === count && isSameList(desire.vacant, vacant)) return
-    this.table.filled = desire
+    this.#table.filled = desire
     this.#heal({ type: 'desired', ...desire })
   }
 
@@ -293,7 +310,7 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
    * the others may become ready only when this replica has given up its lock.
    */
   #withLastReady(desire: Desire): Desire {
-    const { ready, settings, startTimeout } = this.table
+    const { ready, settings, startTimeout } = this.#table
     const isNeeded =
       (sizeOf(desire) > 0 || this.#isNeeded) && !ready.some(({ place }) => includes(desire, place))
     const last = isNeeded ? ready.find(({ place }) => !desire.vacant.includes(place)) : undefined
@@ -310,16 +327,16 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
 
   /** After a shared failure, the other replicas get as many checks to recover as they had to fail. */
   #forgiveIfRecovered(): void {
-    const hasReady = this.table.ready.length > 0
-    if (hasReady && !this.#hadReady && this.table.settings.failOpen)
-      for (const replica of this.table.wanted) this.#tell(replica, { type: 'forgiven' })
+    const hasReady = this.#table.ready.length > 0
+    if (hasReady && !this.#hadReady && this.#table.settings.failOpen)
+      for (const replica of this.#table.wanted) this.#tell(replica, { type: 'forgiven' })
     this.#hadReady = hasReady
   }
 
   #route(): void {
-    if (!this.table.settings.hasStablePort) return
-    const endpoints = this.table.routed.map(({ endpoint }) => endpoint!)
-    const standby = this.table.standby?.endpoint
+    if (!this.#table.settings.hasStablePort) return
+    const endpoints = this.#table.routed.map(({ endpoint }) => endpoint!)
+    const standby = this.#table.standby?.endpoint
     if (!isSameList(endpoints, this.#routes) || standby !== this.#standby)
       this.#effects.push({ type: 'route', endpoints, standby })
     this.#standby = standby
@@ -333,7 +350,7 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
   /** The cluster's leader ends last, so that it can record the workers' last results. */
   #close(): void {
     if (this.#port !== 'closed') return
-    const running = [...this.table.running.values()]
+    const running = [...this.#table.running.values()]
     const others = running.filter(({ reports }) => reports.member?.role !== 'leader')
     for (const replica of others.length > 0 ? others : running) this.#tell(replica, { type: 'stop' })
     if (running.length > 0) return
@@ -342,11 +359,11 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
   }
 
   validate(): void {
-    for (const machine of [this.#healer, this.#rollout, this.releases, ...this.table.running.values()])
+    for (const machine of [this.#healer, this.#rollout, this.#releases, ...this.#table.running.values()])
       machine.validate()
-    for (const replica of this.table.running.values())
+    for (const replica of this.#table.running.values())
       assert(
-        !replica.isInstalled || replica.ending !== undefined || this.table.placeOf(replica) !== undefined,
+        !replica.isInstalled || replica.ending !== undefined || this.#table.placeOf(replica) !== undefined,
         'a replica that has lost its place ends',
       )
   }
@@ -354,10 +371,10 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
   inspect(): unknown {
     return {
       port: this.#port,
-      replicas: [...this.table.running.values()].map(replica => replica.inspect()),
+      replicas: [...this.#table.running.values()].map(replica => replica.inspect()),
       healer: this.#healer.inspect(),
       rollout: this.#rollout.inspect(),
-      releases: this.releases.inspect(),
+      releases: this.#releases.inspect(),
     }
   }
 }

@@ -24,7 +24,7 @@ interface Memory {
   readonly rejected: readonly string[]
 }
 
-/** Reads releases from this host's disk. It never copies or changes their files. @internal */
+/** Reads releases from this host's disk. It never copies or changes their files. */
 export class ReleaseFiles {
   folder: WorkingFolder
   readonly #options: ProgramOptions

@@ -9,7 +9,7 @@ const PROBE_TIMEOUT_MS = 1_000
  */
 const DEFAULT_RANGE = process.platform === 'linux' ? ([61_000, 65_535] as const) : undefined
 
-/** Gives each replica a port. Replicas are real processes, so this uses the real network. @internal */
+/** Gives each replica a port. Replicas are real processes, so this uses the real network. */
 export class ReplicaPorts {
   readonly #range: readonly [first: number, last: number] | undefined
   /**
@@ -70,7 +70,7 @@ async function bindBriefly(port: number): Promise<number> {
   return listener.endpoint.port
 }
 
-/** Returns the address on which the port accepts connections: a loopback address, or this host's `address`. @internal */
+/** Returns the address on which the port accepts connections: a loopback address, or this host's `address`. */
 export async function findListener(port: number, address = '127.0.0.1'): Promise<string | undefined> {
   for (const host of new Set(['127.0.0.1', '::1', address])) {
     try {

@@ -15,7 +15,7 @@ import { HealthMonitor } from '@conclave/discovery'
 import type { ProgramOptions } from './program-options.ts'
 import type { Recipe, Release } from '../machines/release.ts'
 import type { ReplicaEvent } from '../machines/replica-events.ts'
-import type { ReplicaMachine } from '../machines/replica-machine.ts'
+import type { ReplicaView } from '../machines/replica-machine.ts'
 import { CHANNEL, type Sender } from '../machines/replica-reports.ts'
 import { isCommand, NodeProcess } from './node-process.ts'
 import { AnswerProbe } from './answer-probe.ts'
@@ -44,7 +44,7 @@ const LAST_MESSAGES_MS = 100
 export class ReplicaProcess {
   readonly sessions = new ReplicaSessions()
   readonly startedAtMs: number
-  readonly #replica: Pick<ReplicaMachine, 'place' | 'wasUp' | 'release' | 'isInstalled'>
+  readonly #replica: Pick<ReplicaView, 'place' | 'wasUp' | 'release' | 'isInstalled'>
   readonly #context: ProcessContext
   readonly #emit: (event: ReplicaEvent) => void
   readonly #onLocated: (onDisk: Release) => void
@@ -60,7 +60,7 @@ export class ReplicaProcess {
   #isEnding = false
 
   constructor(
-    replica: ReplicaMachine,
+    replica: ReplicaView,
     context: ProcessContext,
     emit: (event: ReplicaEvent) => void,
     onLocated: (onDisk: Release) => void,

@@ -1,13 +1,13 @@
 import { ProcessFamily, type Clock } from '@conclave/core'
 
-/** Each new total is a write that all agents read. So the total changes at most this often, and only by a noticeable amount. @internal */
+/** Each new total is a write that all agents read. So the total changes at most this often, and only by a noticeable amount. */
 export const USAGE_INTERVAL_MS = 10_000
 const NOTICEABLE_SHARE = 0.05
 
-/** The sampling interval under a memory limit. @internal */
+/** The sampling interval under a memory limit. */
 export const MEMORY_INTERVAL_MS = 2_000
 
-/** Measures the memory and the CPU usage of an agent's replicas. @internal */
+/** Measures the memory and the CPU usage of an agent's replicas. */
 export class UsageMeter {
   total: { readonly memoryBytes: number; readonly cpu: number } | undefined
   readonly #clock: Clock

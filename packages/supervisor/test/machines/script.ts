@@ -1,5 +1,5 @@
 import type { AgentVerdict, ReplicaReport } from '@conclave/core'
-import { ReplicaViews } from '../../src/replica-views.ts'
+import { StatusReader } from '../../src/status-reader.ts'
 import type { Release } from '../../src/machines/release.ts'
 import type { ReplicaEvent } from '../../src/machines/replica-events.ts'
 import type { ReplicaMachine } from '../../src/machines/replica-machine.ts'
@@ -19,7 +19,7 @@ export const releaseAt = (folder: string, variables = {}): Release => ({
 /** Drives one supervisor by hand. A replica's port and pid are its ID, which counts from 1. */
 export class Script {
   readonly machine: SupervisorMachine
-  readonly views: ReplicaViews
+  readonly views: StatusReader
   nowMs = 0
   /** What `resolve` finds. */
   disk: Release | string = releaseAt('v1')
@@ -43,7 +43,7 @@ export class Script {
       { ...defaults, ...settings },
       { float: () => 0.5, bytes: () => new Uint8Array() },
     )
-    this.views = new ReplicaViews(this.machine, 'web-')
+    this.views = new StatusReader(this.machine, 'web-')
     this.#hasCheck = hasCheck
     this.step({ type: 'connection', hasServers: true })
     this.step({ type: 'started', release: releaseAt('v1'), settledId: undefined })

@@ -1,7 +1,7 @@
 /* oxlint-disable import/no-cycle -- The parts of the model refer to each other. */
 import { assert } from '@conclave/core'
 import type { NodeExit } from '../../../../supervisor/src/machines/ending.ts'
-import { ReplicaViews } from '../../../../supervisor/src/replica-views.ts'
+import { StatusReader } from '../../../../supervisor/src/status-reader.ts'
 import type { Release } from '../../../../supervisor/src/machines/release.ts'
 import type { ReplicaMachine } from '../../../../supervisor/src/machines/replica-machine.ts'
 import { sizeOf } from '../../../../supervisor/src/machines/replica-table.ts'
@@ -37,7 +37,7 @@ export class Host {
   published: { agent: ListedAgent; answer: { id: string; failure?: string } | undefined } | undefined
   launches = 0
   #count = 2
-  #views!: ReplicaViews
+  #views!: StatusReader
   #ports: readonly number[] = []
   #cutOffUntilMs = 0
   #answer: { id: string; failure?: string } | undefined
@@ -220,7 +220,7 @@ export class Host {
       { ...settings, maxMemoryBytes: 100, ...options.settings },
       { float: random, bytes: length => new Uint8Array(length) },
     )
-    this.#views = new ReplicaViews(this.supervisor, this.name)
+    this.#views = new StatusReader(this.supervisor, this.name)
     this.#hasStarted = false
     this.isPortOpen = true
     this.#ports = this.#seen = []

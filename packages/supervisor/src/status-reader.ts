@@ -3,7 +3,7 @@
 
 import type { CopyInfo, FurtherNode, ProgramHealth, RolloutInfo } from './machines/status.ts'
 import type { AgentNode } from './agent-events.ts'
-import type { ReplicaMachine } from './machines/replica-machine.ts'
+import type { ReplicaView } from './machines/replica-machine.ts'
 import { sizeOf, type Place } from './machines/replica-table.ts'
 import type { SupervisorMachine } from './machines/supervisor-machine.ts'
 
@@ -21,7 +21,7 @@ const STORED_STATES = {
   exited: 'down',
 } as const
 
-export class ReplicaViews {
+export class StatusReader {
   readonly #supervisor: SupervisorMachine
   readonly #namePrefix: string
 
@@ -41,7 +41,7 @@ export class ReplicaViews {
     return this.#supervisor.releases.progress
   }
 
-  nameOf({ reports: { member }, place, state }: ReplicaMachine): string {
+  nameOf({ reports: { member }, place, state }: ReplicaView): string {
     return member === undefined || state === 'exited' ? this.#namePrefix + place : member.nodeId
   }
 
@@ -76,7 +76,7 @@ export class ReplicaViews {
   }
 
   /** For the agent's znode. */
-  describe(startedAtMsOf: (replica: ReplicaMachine) => number | undefined): readonly CopyInfo[] {
+  describe(startedAtMsOf: (replica: ReplicaView) => number | undefined): readonly CopyInfo[] {
     const { table, desire } = this.#supervisor
     const replicas = new Set([...table.sorted.map(({ replica }) => replica), ...table.running.values()])
     return [...replicas].map(replica => {
