@@ -8,11 +8,14 @@ interface Entry {
   readonly avoidedUntilMs: number
   /** Half-open: one trial request goes to the instance, while other requests still avoid it briefly. */
   readonly isOnTrial: boolean
+  /** The last failure brought no response. The next such failure may take long, so a quiet second proves nothing. */
+  readonly isUnresponsive: boolean
 }
 
 /**
  * A circuit breaker per instance. A failed instance is avoided for a while, and then gets one trial request. Other
- * requests follow after a success, or after a second without a failure.
+ * requests follow after a success, or after a second without a failure. For an unresponsive instance, they wait for the
+ * end of the trial.
  */
 export class FailureMemory {
   readonly #entries = new Map<string, Entry>()
@@ -34,18 +37,34 @@ export class FailureMemory {
     this.#entries.set(id, { ...entry, avoidedUntilMs: nowMs + FIRST_PAUSE_MS, isOnTrial: true })
   }
 
+  /**
+   * Call this after `chosen`, for a request whose end will be known. If the instance is unresponsive and on trial, other requests
+   * avoid it until the returned function is called, or for the longest pause.
+   */
+  holdTrial(id: string, nowMs: number): (() => void) | undefined {
+    const entry = this.#entries.get(id)
+    if (entry === undefined || !entry.isOnTrial || !entry.isUnresponsive) return undefined
+    const held = { ...entry, avoidedUntilMs: nowMs + MAX_PAUSE_MS }
+    this.#entries.set(id, held)
+    return () => {
+      // A trial without a result, such as a cancelled request, makes way for the next trial.
+      if (this.#entries.get(id) === held)
+        this.#entries.set(id, { ...entry, avoidedUntilMs: nowMs + FIRST_PAUSE_MS })
+    }
+  }
+
   succeeded(id: string): void {
     this.#entries.delete(id)
   }
 
-  failed(id: string, nowMs: number): void {
+  failed(id: string, nowMs: number, isUnresponsive: boolean = false): void {
     this.#forgetOld(nowMs)
     const entry = this.#entries.get(id)
     // These requests began before the first failure was known, so they do not count as further failures.
     if (this.#isAvoided(entry, nowMs) && entry?.isOnTrial === false) return
     const failures = (entry?.failures ?? 0) + 1
     const pauseMs = Math.min(MAX_PAUSE_MS, FIRST_PAUSE_MS * 2 ** (failures - 1))
-    this.#entries.set(id, { failures, avoidedUntilMs: nowMs + pauseMs, isOnTrial: false })
+    this.#entries.set(id, { failures, avoidedUntilMs: nowMs + pauseMs, isOnTrial: false, isUnresponsive })
   }
 
   #isAvoided(entry: Entry | undefined, nowMs: number): boolean {

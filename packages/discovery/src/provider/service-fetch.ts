@@ -20,6 +20,10 @@ export interface RequestContext {
   readonly provider: Chooser
   /** Whether the provider has dropped the instance, although it has announced no departure. */
   readonly isLost: (instance: ServiceInstance) => boolean
+  /** See `FailureMemory.holdTrial`. */
+  readonly holdTrial: (instance: ServiceInstance) => (() => void) | undefined
+  /** Like `reportFailure`, for an attempt without a response. */
+  readonly reportUnresponsive: (instance: ServiceInstance) => void
 }
 
 /** One instance's part of `Service.fetchAll`: a response with any status, or the reason why there is none. */
@@ -31,9 +35,12 @@ export type InstanceResponse = { readonly instance: ServiceInstance } & (
 /** Bad Gateway, Service Unavailable and Gateway Timeout: another instance may do better. */
 const FAILURE_STATUSES = new Set([502, 503, 504])
 
+/** How long a trial waits for its connection, instead of the 10 s of Node.js. It allows for one lost SYN. */
+const TRIAL_CONNECT_TIMEOUT_MS = 1_500
+
 /** Sends a request to an instance. After a failure, retries on other instances as long as a retry is safe. */
 export async function fetchFromService(
-  { serviceName, provider, isLost }: RequestContext,
+  { serviceName, provider, isLost, holdTrial, reportUnresponsive }: RequestContext,
   request: ServiceRequest,
 ): Promise<Response> {
   const tried = new Set<string>()
@@ -46,13 +53,20 @@ export async function fetchFromService(
     if (instance === undefined) break
     tried.add(instance.id)
     attempt?.response?.body?.cancel().catch(() => {})
-    attempt = await request.send(instance, () => isLost(instance) && hasAlternative())
+    const endTrial = holdTrial(instance)
+    const connectTimeoutMs = endTrial !== undefined && hasAlternative() ? TRIAL_CONNECT_TIMEOUT_MS : undefined
+    try {
+      attempt = await request.send(instance, () => isLost(instance) && hasAlternative(), connectTimeoutMs)
+    } finally {
+      endTrial?.()
+    }
     const { response, fault } = attempt
     if (response !== undefined && !FAILURE_STATUSES.has(response.status)) {
       provider.reportSuccess(instance)
       return response
     }
-    if (fault !== 'response') provider.reportFailure(instance)
+    if (response !== undefined) provider.reportFailure(instance)
+    else if (fault !== 'response') reportUnresponsive(instance)
     request.signal?.throwIfAborted()
   } while (request.mayRepeat)
   if (attempt === undefined) throw new ServiceUnavailableError(`no instance of ${serviceName} is up`)
@@ -62,7 +76,7 @@ export async function fetchFromService(
 
 /** Sends a request once to each instance. */
 export function fetchFromAll(
-  { serviceName, provider, isLost }: RequestContext,
+  { serviceName, isLost, reportUnresponsive }: RequestContext,
   request: ServiceRequest,
   instances: readonly ServiceInstance[],
 ): Promise<InstanceResponse[]> {
@@ -70,7 +84,7 @@ export function fetchFromAll(
     instances.map(async (instance): Promise<InstanceResponse> => {
       const attempt = await request.send(instance, () => isLost(instance))
       if (attempt.response !== undefined) return { instance, response: attempt.response }
-      if (attempt.fault !== 'response') provider.reportFailure(instance)
+      if (attempt.fault !== 'response') reportUnresponsive(instance)
       const what = `the instance ${instance.id} of ${serviceName}`
       return { instance, error: failureOf(what, attempt, attempt.wasSent) }
     }),

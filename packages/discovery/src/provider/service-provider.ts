@@ -189,6 +189,8 @@ export class ServiceProvider {
     requestContextOf = provider => ({
       serviceName: provider.#serviceName,
       provider,
+      holdTrial: ({ id }) => provider.#failures.holdTrial(id, provider.#nowMs()),
+      reportUnresponsive: ({ id }) => provider.#failures.failed(id, provider.#nowMs(), true),
       isLost: instance =>
         !provider.#guard.hasDeparted(instance) && !provider.#known.some(({ id }) => id === instance.id),
     })

@@ -163,9 +163,9 @@ export class ServiceRequest {
 
   /**
    * Rejects if the caller has given up, or the request is invalid. A request that is safe to repeat stops waiting for its
-   * response once `isLost` holds.
+   * response once `isLost` holds. `connectTimeoutMs` ends only an attempt that has certainly not been sent.
    */
-  async send(address: Address, isLost: () => boolean): Promise<Attempt> {
+  async send(address: Address, isLost: () => boolean, connectTimeoutMs?: number): Promise<Attempt> {
     this.signal?.throwIfAborted()
     const { clock, observer } = this.#transport
     const [url, startMs] = [urlOf(address, this.#path), clock.nowMs()]
@@ -174,6 +174,13 @@ export class ServiceRequest {
     this.#lastWire = wire
     this.#inFlight.add(wire)
     observer?.onCall(address)
+    const connecting =
+      connectTimeoutMs === undefined
+        ? undefined
+        : clock.setTimer(connectTimeoutMs, () => {
+            if (wire.hasStarted === false)
+              giveUp.abort(new TimeoutError(`connecting to ${url}`, connectTimeoutMs))
+          })
     try {
       const response = await this.#fetch(url, wire, giveUp, isLost)
       observer?.onResponse(address, response)
@@ -192,6 +199,7 @@ export class ServiceRequest {
         elapsedMs,
       })
     } finally {
+      connecting?.cancel()
       this.#inFlight.delete(wire)
     }
   }

@@ -170,6 +170,41 @@ describe('fetch', () => {
     expect(provider.pick()!.id).toBe('b')
   })
 
+  test('an unresponsive instance - gets one trial at a time, however long that takes', async () => {
+    let answer = hangUp
+    const atA = await serve('a', (request, response) => answer(request, response))
+    await serve('b')
+    const ask = async (init = {}) => (await provider.fetch('/', init)).text()
+    expect(await ask()).toBe('b')
+    answer = () => {}
+    await simulated.clock.advance(1_000)
+    const cancel = new AbortController()
+    const trial = ask({ signal: cancel.signal })
+    await eventually(() => atA.length === 2)
+    answer = (_, response) => response.end('a')
+    await simulated.clock.advance(9_000)
+    expect(await ask()).toBe('b')
+    cancel.abort()
+    await expect(trial).rejects.toMatchObject({ name: 'AbortError' })
+    expect(await Promise.all([ask(), ask()])).toEqual(['a', 'b'])
+    expect(await Promise.all([ask(), ask()])).toEqual(['a', 'a'])
+  })
+
+  test('an unresponsive instance - a trial that gets no connection moves on, even a POST', async () => {
+    await serve('a', hangUp)
+    await serve('b')
+    await provider.fetch('/')
+    await simulated.clock.advance(1_000)
+    // The loopback device cannot lose packets, so this dispatcher leaves the first attempt unconnected.
+    let attempts = 0
+    const real = globalThis[Symbol.for('undici.globalDispatcher.1')]
+    const dispatcher = { dispatch: (...request) => attempts++ === 0 || real.dispatch(...request) }
+    const trial = provider.fetch('/', { ...POST, dispatcher } as RequestInit)
+    await eventually(() => attempts === 1)
+    await simulated.clock.advance(1_500)
+    expect(await (await trial).text()).toBe('b')
+  })
+
   test('an instance that fails - another one gets only requests that are idempotent', async () => {
     const atA = await serve('a', hangUp)
     const atB = await serve('b')
