@@ -1,4 +1,4 @@
-import { abortAfter, type BackoffOptions } from '@conclave/core'
+import { abortAfter, messageOf, sleep, type BackoffOptions } from '@conclave/core'
 import type { EventsOptions } from '../../jobs/job-events.ts'
 import type {
   LeaderFinder,
@@ -15,6 +15,7 @@ import type { HubRequests } from './hub-requests.ts'
 
 /** The caller has already timed out. */
 const REASON_MS = 1_000
+const PREPARE_RETRY_DELAY_MS = 1_000
 
 /** The route of an application whose hub writes the znodes for it, and passes its link on to the leader. */
 export class HubRoute implements QueueRoute {
@@ -65,9 +66,12 @@ export class HubRoute implements QueueRoute {
   /** The link follows the seat, so that no frame reaches a cluster that was restored unnoticed. */
   findLeader(listener: LeaderListener): LeaderFinder {
     const { seat, dialer } = this.#connection
+    const closing = new AbortController()
     const ends = [
       seat.events.on('taken', () => listener.onAddress()),
       seat.events.on('replaced', () => listener.onLost(false)),
+      seat.events.on('replaced', () => void this.#prepareAgain(closing.signal)),
+      (): void => closing.abort(),
     ]
     return {
       get address() {
@@ -76,6 +80,19 @@ export class HubRoute implements QueueRoute {
       },
       start: () => Promise.resolve({ connect: () => dialer.open('link') }),
       close: () => Promise.resolve(ends.forEach(end => end())),
+    }
+  }
+
+  /** A hub with an empty disk accepts no link until the znodes of the queues exist. A running restore refuses to create them. */
+  async #prepareAgain(signal: AbortSignal): Promise<void> {
+    const { platform, logger } = this.#connection.options
+    while (!signal.aborted) {
+      try {
+        return await this.prepare(signal)
+      } catch (error) {
+        logger.log('debug', 'cannot prepare the queues', { reason: messageOf(error) })
+      }
+      await sleep(platform.clock, PREPARE_RETRY_DELAY_MS, signal).catch(() => {})
     }
   }
 
