@@ -57,6 +57,11 @@ export interface ConnectOptions {
    * for it for up to `drainTimeoutMs`. Default `false`.
    */
   readonly closeOnSignal?: boolean | (() => unknown) | undefined
+  /**
+   * Keeps an outage of the servers from filling the stable port of `up --listen`. Once this replica has half of `--max-pending`,
+   * the adds, locks and other calls of open HTTP requests reject with `ConnectionLossError` instead of waiting. Default `false`.
+   */
+  readonly shedLoad?: boolean | undefined
   /** A prefix for every path, after the chroot of the connect string. Default none. */
   readonly chroot?: string | undefined
   /** The identities of the client. Default none. */
@@ -143,6 +148,7 @@ export function resolveOptions(options: ConnectOptions, target?: ConnectTarget):
     closeTimeoutMs: shortMs,
     drainTimeoutMs: DRAIN_TIMEOUT_MS,
     closeOnSignal: false,
+    shedLoad: false,
     chroot: '/',
     auth: [],
     acl: OPEN_ACL,
@@ -171,6 +177,7 @@ export function resolveOptions(options: ConnectOptions, target?: ConnectTarget):
   if (!['boolean', 'function'].includes(typeof resolved.closeOnSignal)) {
     throw new UsageError('closeOnSignal must be true, false or a function')
   }
+  if (typeof resolved.shedLoad !== 'boolean') throw new UsageError('shedLoad must be true or false')
   if (tls !== undefined && isHubUrl(target))
     warnOnce(
       'the option tls has no effect with a hub: the key in its URL secures the connection',

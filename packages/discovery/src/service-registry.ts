@@ -1,7 +1,7 @@
 import { MultiError, NoAuthError, NoNodeError, type ZooKeeper } from '@conclave/client'
 import { checkOptions, orAborted, UsageError, type OptionNames } from '@conclave/core'
 import { baseName, childPath } from '@conclave/protocol'
-import { lend, limited, limitsOf, NodeCache, type WaitOptions } from '@conclave/recipes'
+import { lend, limitedCall, limitsOf, NodeCache, type WaitOptions } from '@conclave/recipes'
 import { ServiceCache, type ServiceCacheOptions } from './cache/service-cache.ts'
 import { drainingInstances } from './draining-instances.ts'
 import { SharedList } from './cache/shared-list.ts'
@@ -152,7 +152,7 @@ export class ServiceRegistry {
   }
 
   #limited<T>(what: string, options: WaitOptions, wait: (signal: AbortSignal) => Promise<T>): Promise<T> {
-    return limited(this.#zk.platform.clock, what, limitsOf(options), wait)
+    return limitedCall(this.#zk, what, limitsOf(options), wait)
   }
 
   /**

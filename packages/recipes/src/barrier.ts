@@ -1,6 +1,6 @@
 import { NoNodeError, type ZooKeeper } from '@conclave/client'
 import { until } from './until.ts'
-import { limited, type WaitOptions } from './wait.ts'
+import { limitedCall, type WaitOptions } from './wait.ts'
 
 /**
  * A barrier that holds all processes back while it is set.
@@ -45,7 +45,7 @@ export class Barrier {
     options: WaitOptions,
     request: (signal: AbortSignal) => Promise<void>,
   ): Promise<void> {
-    await limited(this.#zk.platform.clock, what, options, signal =>
+    await limitedCall(this.#zk, what, options, signal =>
       until(this.#zk, signal, async () => {
         await request(signal)
         return true
@@ -55,8 +55,8 @@ export class Barrier {
 
   /** Whether the barrier is set now. */
   async isSet(options: WaitOptions = {}): Promise<boolean> {
-    return limited(
-      this.#zk.platform.clock,
+    return limitedCall(
+      this.#zk,
       `a look at the barrier ${this.#path}`,
       options,
       async signal => (await this.#zk.exists(this.#path, { signal })) !== null,
@@ -65,7 +65,7 @@ export class Barrier {
 
   /** Resolves when the barrier is not set. */
   async wait(options: WaitOptions = {}): Promise<void> {
-    await limited(this.#zk.platform.clock, `the wait at the barrier ${this.#path}`, options, signal =>
+    await limitedCall(this.#zk, `the wait at the barrier ${this.#path}`, options, signal =>
       until(
         this.#zk,
         signal,

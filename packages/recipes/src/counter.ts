@@ -9,7 +9,7 @@ import {
   type OptionNames,
 } from '@conclave/core'
 import { VersionedZnode } from './versioned-znode.ts'
-import { limited, orGivenUp, WAIT_OPTIONS, type WaitOptions } from './wait.ts'
+import { limitedCall, orGivenUp, WAIT_OPTIONS, type WaitOptions } from './wait.ts'
 
 export interface CounterOptions {
   /**
@@ -80,8 +80,8 @@ export class Counter {
 
   /** The present value. */
   get(options: WaitOptions = {}): Promise<bigint> {
-    return limited(
-      this.#zk.platform.clock,
+    return limitedCall(
+      this.#zk,
       `reading ${this.#path}`,
       options,
       async signal => (await this.#read(signal)).value,
@@ -113,7 +113,7 @@ export class Counter {
   #change(apply: Change['apply'], options: WaitOptions): Promise<Changed> {
     checkOptions('changing a counter', options, WAIT_OPTIONS)
     const change: Change = { apply, done: deferred(), isInWrite: false }
-    return limited(this.#zk.platform.clock, `changing ${this.#path}`, options, async signal => {
+    return limitedCall(this.#zk, `changing ${this.#path}`, options, async signal => {
       signal.throwIfAborted()
       this.#waiting.add(change)
       void this.#work()

@@ -1,4 +1,4 @@
-import { checkDuration, type Data, type ZooKeeper } from '@conclave/client'
+import { checkDuration, outsideRequests, type Data, type ZooKeeper } from '@conclave/client'
 import { checkOptions, orAborted, reportToAgent, UsageError, type OptionNames } from '@conclave/core'
 import { candidateName, electionRule, isInternalElection, type CandidateProcess } from './election-rule.ts'
 import { expel } from './expel.ts'
@@ -14,7 +14,7 @@ import {
   type Leader,
 } from './observe-election.ts'
 import { Contender, type Queue } from './queue/contender.ts'
-import { limited, limitsOf, SIGNAL_ONLY, WAIT_OPTIONS, type WaitOptions } from './wait.ts'
+import { limitedCall, limitsOf, SIGNAL_ONLY, WAIT_OPTIONS, type WaitOptions } from './wait.ts'
 
 export interface LeaderElectionOptions {
   /**
@@ -159,7 +159,7 @@ export class LeaderElection {
     checkOptions('lead', options, LEAD_OPTIONS)
     checkDuration('drainTimeoutMs', options.drainTimeoutMs)
     const campaign = (signal: AbortSignal): Promise<Leadership> => this.campaign({ signal })
-    await lead(this.#zk, { what: this.#queue.what, campaign, work }, options)
+    await outsideRequests(() => lead(this.#zk, { what: this.#queue.what, campaign, work }, options))
   }
 
   /**
@@ -168,7 +168,7 @@ export class LeaderElection {
    * candidate at this path.
    */
   expel(path: string, options: WaitOptions = {}): Promise<void> {
-    return limited(this.#zk.platform.clock, `expelling ${path}`, limitsOf(options), signal =>
+    return limitedCall(this.#zk, `expelling ${path}`, limitsOf(options), signal =>
       expel(this.#zk, path, signal),
     )
   }
@@ -176,7 +176,7 @@ export class LeaderElection {
   /** The present leader, or `null` if nobody leads. */
   async current(options: WaitOptions = {}): Promise<Leader | null> {
     checkOptions('current', options, WAIT_OPTIONS)
-    return limited(this.#zk.platform.clock, `reading the leader of ${this.#path}`, options, signal =>
+    return limitedCall(this.#zk, `reading the leader of ${this.#path}`, options, signal =>
       orAborted(currentLeader(this.#zk, this.#path, signal), signal),
     )
   }

@@ -7,7 +7,7 @@ import { inOrder } from './queue/contenders.ts'
 import { isReader } from './read-write-lock.ts'
 import { SERVICE_SHARDS_ROOT } from './recipe-path.ts'
 import { holderPath, isTtlLock, readHolder, waitersAmong } from './ttl-locks/lock-znodes.ts'
-import { limited, limitsOf, WAIT_OPTIONS, type WaitOptions } from './wait.ts'
+import { limitedCall, limitsOf, WAIT_OPTIONS, type WaitOptions } from './wait.ts'
 
 /** A holder of a lock, or a waiter. */
 export interface LockContender {
@@ -97,7 +97,7 @@ export async function lockGraph(
   options: LockGraphOptions = {},
 ): Promise<LockGraph> {
   checkOptions('lockGraph', options, OPTIONS)
-  return limited(zk.platform.clock, `reading the locks below ${root}`, limitsOf(options), signal =>
+  return limitedCall(zk, `reading the locks below ${root}`, limitsOf(options), signal =>
     orAborted(readGraph(zk, root, { ...options, signal }), signal),
   )
 }

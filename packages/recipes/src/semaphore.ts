@@ -9,7 +9,7 @@ import { inOrder } from './queue/contenders.ts'
 import { orNull } from './queue/queued-right.ts'
 import { SharedValue } from './shared-value.ts'
 import { until } from './until.ts'
-import { limited, type WaitOptions } from './wait.ts'
+import { limitedCall, type WaitOptions } from './wait.ts'
 import { whileHeld } from './while-held.ts'
 
 export interface SemaphoreOptions extends LockOptions {
@@ -76,7 +76,7 @@ export class Semaphore {
    * `LeaseEndedError` when the client is closed or the server refuses. Nothing remains in the queue then.
    */
   acquire(options: WaitOptions = {}): Promise<Lease> {
-    return limited(this.#zk.platform.clock, `the wait for ${this.#what}`, options, async signal => {
+    return limitedCall(this.#zk, `the wait for ${this.#what}`, options, async signal => {
       for (;;) {
         const turn = await this.#turns.acquire({ signal })
         try {
@@ -96,7 +96,7 @@ export class Semaphore {
    * simultaneous callers, but never for a holder.
    */
   tryAcquire(options: WaitOptions = {}): Promise<Lease | null> {
-    return limited(this.#zk.platform.clock, `the wait for ${this.#what}`, options, async signal => {
+    return limitedCall(this.#zk, `the wait for ${this.#what}`, options, async signal => {
       const turn = (await this.#turns.tryAcquire({ signal })) ?? (await this.#turnWhilePermitsAreFree(signal))
       if (turn === null) return null
       try {
@@ -119,9 +119,7 @@ export class Semaphore {
 
   /** How many holders there can be now. */
   permits(options: WaitOptions = {}): Promise<number> {
-    return limited(this.#zk.platform.clock, `reading ${this.#permitsPath}`, options, signal =>
-      this.#readPermits(signal),
-    )
+    return limitedCall(this.#zk, `reading ${this.#permitsPath}`, options, signal => this.#readPermits(signal))
   }
 
   /** Changes how many holders there can be. A waiter enters at once if there is a new permit for it. */

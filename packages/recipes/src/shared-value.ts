@@ -2,7 +2,7 @@ import type { Data, ZooKeeper } from '@conclave/client'
 import { Backoff, checkOptions, deferred, sleep } from '@conclave/core'
 import { NodeCache } from './caches/node-cache.ts'
 import { VersionedZnode, type VersionedData } from './versioned-znode.ts'
-import { limited, orGivenUp, SIGNAL_ONLY, type WaitOptions } from './wait.ts'
+import { limitedCall, orGivenUp, SIGNAL_ONLY, type WaitOptions } from './wait.ts'
 
 const CONTENTION = { baseMs: 5, maxMs: 500 }
 
@@ -33,9 +33,7 @@ export class SharedValue {
 
   /** The present value. */
   get(options: WaitOptions = {}): Promise<VersionedData> {
-    return limited(this.#zk.platform.clock, `reading ${this.#path}`, options, signal =>
-      this.#znode.read(signal),
-    )
+    return limitedCall(this.#zk, `reading ${this.#path}`, options, signal => this.#znode.read(signal))
   }
 
   /** Replaces the value, whatever it is. */
@@ -66,7 +64,7 @@ export class SharedValue {
   }
 
   #write<T>(options: WaitOptions, write: (signal: AbortSignal) => Promise<T>): Promise<T> {
-    return limited(this.#zk.platform.clock, `changing ${this.#path}`, options, signal =>
+    return limitedCall(this.#zk, `changing ${this.#path}`, options, signal =>
       orGivenUp(write(signal), signal),
     )
   }

@@ -1,4 +1,4 @@
-import { AbortedError } from '@conclave/client'
+import { AbortedError, sheddable, type ZooKeeper } from '@conclave/client'
 import {
   checkOptions,
   ConclaveError,
@@ -61,6 +61,26 @@ export async function limited<T>(
     timer?.cancel()
     signal?.removeEventListener('abort', onAbort)
   }
+}
+
+/** Like `limited`, for a call that `shedLoad` may shed. @internal */
+export function limitedCall<T>(
+  zk: Pick<ZooKeeper, 'platform'>,
+  what: string,
+  options: WaitOptions,
+  wait: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  return sheddable(zk, { what, signal: options?.signal }, signal =>
+    limited(zk.platform.clock, what, withSignal(options, signal), wait),
+  )
+}
+
+/** Returns the options themselves if they have this signal, so that invalid options still reach their check. @internal */
+export function withSignal<Options extends Pick<WaitOptions, 'signal'>>(
+  options: Options,
+  signal: AbortSignal | undefined,
+): Options {
+  return signal === options?.signal ? options : { ...options, signal }
 }
 
 /**

@@ -71,6 +71,8 @@ export interface Call<Request = unknown, Response = unknown, Result = unknown> {
   readonly isDoneByAbsence?: true
   /** The client sends it on its own, like a ping. Metrics and diagnostics leave it out. */
   readonly isBackground?: true
+  /** It may free a lock or another resource, so it is never shed. */
+  readonly isRelease?: true
 }
 
 /** The znode with the ensemble's configuration. It is outside of any chroot, and by default everybody may read it. */
@@ -107,6 +109,7 @@ function withoutChroot(response: Create2Response, chroot: Chroot): Create2Respon
 export const deleteCall: Call<PathVersionRequest, void, void> = {
   name: 'delete',
   operation: deleteNode,
+  isRelease: true,
   repeatable: false,
   result: nothing,
 }
@@ -240,6 +243,7 @@ export const reportChangesCall: Call<SetWatchesRequest, void, void> = {
 export const removeWatchesCall: Call<WatchesRequest, void, void> = {
   name: 'removeWatches',
   operation: removeWatches,
+  isRelease: true,
   repeatable: false,
   result: nothing,
 }
@@ -262,6 +266,7 @@ export const syncCall: Call<PathRecord, PathRecord, void> = {
 export const closeSessionCall: Call<void, void, void> = {
   name: 'close',
   operation: closeSession,
+  isRelease: true,
   repeatable: true,
   result: nothing,
 }

@@ -22,6 +22,7 @@ import {
   reportChangesCall,
   type Call,
 } from './calls.ts'
+import type { LoadShedder } from '../shedding/load-shedder.ts'
 import type { Chroot } from '../chroot.ts'
 import type { Connection } from '../session/connection.ts'
 import {
@@ -62,6 +63,7 @@ export interface RequestPipelineOptions {
   readonly clock: Clock
   readonly chroot: Chroot
   readonly maxRequestBytes: number
+  readonly shedder?: LoadShedder
   /** For diagnostics. */
   readonly sessionId: () => bigint | undefined
   readonly onSystemError?: () => void
@@ -128,6 +130,20 @@ export class RequestPipeline {
 
   /** Sends a request now, or as soon as there is a connection. */
   submit<Request, Response, Result>(
+    call: Call<Request, Response, Result>,
+    request: Request,
+    options: SubmitOptions,
+  ): Promise<Result> {
+    const { shedder } = this.#options
+    if (shedder?.isEnabled !== true || call.isRelease || call.isBackground)
+      return this.#submit(call, request, options)
+    const what = options.path === undefined ? call.name : `${call.name} ${options.path}`
+    return shedder.run({ what, signal: options.signal }, signal =>
+      this.#submit(call, request, { ...options, signal }),
+    )
+  }
+
+  #submit<Request, Response, Result>(
     call: Call<Request, Response, Result>,
     request: Request,
     options: SubmitOptions,

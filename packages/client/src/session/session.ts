@@ -32,6 +32,7 @@ import { AuthFailedError } from '../server-errors.ts'
 import { ServerLookup } from './server-lookup.ts'
 import { SessionMachine, type Activity, type SessionEffect, type SessionEvent } from './session-machine.ts'
 import { UNANSWERED } from './unanswered-handshakes.ts'
+import { LoadShedder } from '../shedding/load-shedder.ts'
 
 /** Recipes repeat a refused write silently, so the client warns once in this period. */
 const REFUSAL_WARNING_MS = 60_000
@@ -92,6 +93,7 @@ export class Session {
   readonly #runner: MachineRunner<SessionEvent, SessionEffect>
   readonly #options: ResolvedOptions
   readonly #clock: Clock
+  readonly #shedder: LoadShedder
   readonly #lookup: ServerLookup
   readonly #authentication: Authentication
   readonly #readWriteSearch: ReadWriteSearch
@@ -139,10 +141,12 @@ export class Session {
         this.move()
       },
     })
+    this.#shedder = new LoadShedder(platform, () => this.#machine.state)
     let quietUntilMs = -Infinity
     this.pipeline = new RequestPipeline({
       clock,
       chroot,
+      shedder: this.#shedder,
       maxRequestBytes: options.maxFrameBytes,
       sessionId: () => this.#machine.session?.sessionId,
       onSystemError: () => {
@@ -191,6 +195,7 @@ export class Session {
   }
 
   start(): void {
+    if (this.#options.shedLoad) this.#shedder.enable()
     this.#thread?.start()
     this.#runner.step({ type: 'start' })
   }
@@ -453,6 +458,7 @@ export class Session {
     if (change.state === 'suspended' && change.reason === 'silent') this.#lookup.avoid(this.#dialed!)
     if (change.state === 'closed') {
       this.deadline.close()
+      this.#shedder.close()
       if (!this.pipeline.isEnding) this.pipeline.refuseFurther(ENDINGS[change.reason])
       this.#lookup.stop()
       if (this.#thread === undefined) this.#closed.resolve()

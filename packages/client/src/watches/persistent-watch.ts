@@ -8,6 +8,7 @@ import { UnimplementedError } from '../server-errors.ts'
 import type { Session } from '../session/session.ts'
 import type { PersistentKind } from './watch-registry.ts'
 import type { WatchedEvent, Watcher } from './watched-event.ts'
+import { outsideRequests } from '../shedding/request-context.ts'
 
 /** An event of a persistent watch. */
 export type PersistentWatchEvent =
@@ -141,7 +142,7 @@ export class PersistentWatch implements AsyncIterableIterator<PersistentWatchEve
 
   #onResumed(zxid: bigint): void {
     this.#owedSince ??= zxid
-    if (!this.#isCatchingUp) void this.#catchUp()
+    if (!this.#isCatchingUp) void outsideRequests(() => this.#catchUp())
   }
 
   async #catchUp(): Promise<void> {

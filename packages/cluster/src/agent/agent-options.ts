@@ -14,7 +14,7 @@ import { checkProgramName } from '../base/znodes/program-records.ts'
 import type { ClusterOptions } from '../connect/options.ts'
 
 /** The options of every agent. The connection options apply to the agent's own session. */
-export interface AgentSettings extends ClusterOptions {
+export interface AgentSettings extends Omit<ClusterOptions, 'shedLoad'> {
   /**
    * The name of the program, such as `web`. Agents with the same name scale and restart together, and label each line of their
    * replicas' output. Default: the agent belongs to the cluster's unnamed program.

@@ -1,11 +1,16 @@
-import { closedClusterError, type ZooKeeper } from '@conclave/client'
+import { closedClusterError, outsideRequests, sheddable, type ZooKeeper } from '@conclave/client'
 import { Lifecycle } from '@conclave/core'
-import { ServiceTable, type ServiceOptions, type ShardedService } from '@conclave/discovery'
+import {
+  ServiceTable,
+  type ServiceOptions,
+  type ShardedService,
+} from '@conclave/discovery'
 import {
   ApplicationElection,
   Config,
   Lock,
   recipePath,
+  withSignal,
   type ConfigOptions,
   type LeaderElection,
   type LeaderElectionOptions,
@@ -109,7 +114,9 @@ export abstract class BaseCluster<Tasks> {
     this.assertOpen()
     specificationOf(task, options)
     checkInputs(inputs)
-    return this.submitJob(task, inputs, options)
+    return sheddable(this.zk, { what: `the submission of '${task}'`, signal: options.signal }, signal =>
+      this.submitJob(task, inputs, withSignal(options, signal)),
+    )
   }
 
   async call<Name extends TaskName<Tasks>, Encoding extends ValueEncoding = 'json'>(
@@ -118,15 +125,18 @@ export abstract class BaseCluster<Tasks> {
     options: CallOptions & { readonly encoding?: Encoding | undefined } = {},
   ): Promise<TaskOutput<Tasks, Name, Encoding>> {
     this.assertOpen()
-    const { durable, ...request } = resolveCall(task, input, options, this.#queues.source.route.outageMs)
-    if (!durable) return (await awaitCall(this.callNode(request))) as TaskOutput<Tasks, Name, Encoding>
-    return this.#durableCalls.call(request, (attempts, signal) =>
-      this.submit<Name, Encoding>(task, [decodeValue(request.input) as TaskInput<Tasks, Name>], {
-        attempts,
-        encoding: options.encoding,
-        signal,
-      }),
-    )
+    const { durable, ...given } = resolveCall(task, input, options, this.#queues.source.route.outageMs)
+    return sheddable(this.zk, { what: `the call of '${task}'`, signal: given.signal }, async own => {
+      const request = withSignal(given, own)
+      if (!durable) return (await awaitCall(this.callNode(request))) as TaskOutput<Tasks, Name, Encoding>
+      return this.#durableCalls.call(request, (attempts, signal) =>
+        this.submit<Name, Encoding>(task, [decodeValue(request.input) as TaskInput<Tasks, Name>], {
+          attempts,
+          encoding: options.encoding,
+          signal,
+        }),
+      )
+    })
   }
 
   async schedule<Name extends TaskName<Tasks>>(
@@ -159,7 +169,7 @@ export abstract class BaseCluster<Tasks> {
       options,
       async (...work) => {
         this.assertOpen()
-        return this.#workers.work(...work)
+        return outsideRequests(() => this.#workers.work(...work))
       },
       () => this.schedules.list(),
     )

@@ -1,5 +1,5 @@
 import type { Server } from 'node:net'
-import { checkDuration, type ZooKeeper } from '@conclave/client'
+import { checkDuration, outsideRequests, sheddable, type ZooKeeper } from '@conclave/client'
 import {
   checkOptions,
   ClosedError,
@@ -43,11 +43,12 @@ import type {
   ServiceRegisterOptions,
 } from './service.ts'
 import { UnreadyInstances } from './unready-instances.ts'
+import { SHED_REQUEST } from './shed-request.ts'
 
 /** Covers the failover after a freeze, which takes a session timeout. */
 const FETCH_TIMEOUT_MS = 30_000
 
-const OPTIONS: OptionNames<ServiceOptions> = { ...PROVIDER_OPTIONS, format: true }
+const OPTIONS: OptionNames<ServiceOptions> = { ...PROVIDER_OPTIONS, format: true, prefetch: true }
 
 const REGISTER_OPTIONS: OptionNames<ServiceRegisterOptions> = {
   id: true,
@@ -70,7 +71,7 @@ const REGISTER_OPTIONS: OptionNames<ServiceRegisterOptions> = {
 export class ConnectedService implements ShardedService {
   readonly name: string
   readonly #zk: ZooKeeper
-  readonly #options: Omit<ServiceOptions, 'format'>
+  readonly #options: Omit<ServiceOptions, 'format' | 'prefetch'>
   readonly #registry: ServiceRegistry
   readonly #leader: ServiceLeader
   readonly #route: LeaderRoute
@@ -79,11 +80,13 @@ export class ConnectedService implements ShardedService {
   readonly #shardRoute: ShardRoute
   readonly #unready: UnreadyInstances
   #shards: { readonly isServing: boolean } | undefined
-  #provider: Promise<RequestContext> | undefined
+  #loading: Promise<RequestContext> | undefined
+  #loaded: RequestContext | undefined
 
   constructor(zk: ZooKeeper, path: string, options: ServiceOptions = {}) {
     checkOptions('service', options, OPTIONS)
-    const { format, ...providerOptions } = options
+    const { format, prefetch = false, ...providerOptions } = options
+    if (typeof prefetch !== 'boolean') throw new UsageError('prefetch must be true or false')
     if (typeof options.strategy === 'string')
       throw new UsageError('strategy must be a function, such as roundRobin()')
     const basePath = parentPath(path)
@@ -98,6 +101,8 @@ export class ConnectedService implements ShardedService {
     this.#shardRoute = new ShardRoute(zk, this.#shardPaths, this.name)
     this.#unready = new UnreadyInstances(zk, standInsPath(basePath, this.name), providerOptions)
     this.#problems = new ProblemReporter(zk, path)
+    // The first call repeats a load that has failed, and reports its error.
+    if (prefetch) void outsideRequests(() => Promise.allSettled([this.#load(), this.#unready.load()]))
   }
 
   async register<Payload = null>(
@@ -206,7 +211,7 @@ export class ConnectedService implements ShardedService {
     checkDuration('drainTimeoutMs', options.drainTimeoutMs)
     // A second call rejects, but leaves the first campaign running.
     if (this.#leader.isCampaigning) return this.#leader.lead(work, options)
-    await this.#problems.followCampaign(this.#leader.lead(work, options))
+    await this.#problems.followCampaign(outsideRequests(() => this.#leader.lead(work, options)))
   }
 
   asLeader<Result>(work: (leadership: Leadership) => Result | Promise<Result>): Promise<Result> {
@@ -247,18 +252,27 @@ export class ConnectedService implements ShardedService {
     }
   }
 
-  #instances({ signal }: ServiceRequest): Promise<RequestContext> {
-    this.#provider ??= this.#startProvider().catch((error: unknown) => {
-      this.#provider = undefined
+  async #instances({ signal }: ServiceRequest): Promise<RequestContext> {
+    signal?.throwIfAborted()
+    if (this.#loaded !== undefined) return this.#loaded
+    const call = { ...SHED_REQUEST, what: `the request to ${this.name}`, signal }
+    return sheddable(this.#zk, call, own => orAborted(this.#load(), own))
+  }
+
+  /** After a failure, the next call starts afresh. */
+  #load(): Promise<RequestContext> {
+    this.#loading ??= this.#startProvider().catch((error: unknown) => {
+      this.#loading = undefined
       throw error
     })
-    return orAborted(this.#provider, signal)
+    return this.#loading
   }
 
   async #startProvider(): Promise<RequestContext> {
     const provider = this.#registry.provider(this.name, this.#options)
     await provider.start()
-    return requestContextOf(provider)
+    this.#loaded = requestContextOf(provider)
+    return this.#loaded
   }
 }
 

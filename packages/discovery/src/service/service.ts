@@ -11,7 +11,10 @@ import type { ServiceDescription } from '../service-description.ts'
 import type { ServiceRegistryOptions } from '../service-registry.ts'
 
 /** The options of `cluster.service`: those of its provider and of its registry. */
-export interface ServiceOptions extends ServiceProviderOptions, ServiceRegistryOptions {}
+export interface ServiceOptions extends ServiceProviderOptions, ServiceRegistryOptions {
+  /** Loads the instances at once, so that even the first `fetch` or `fetchAll` works during an outage of the servers. Default `false`. */
+  readonly prefetch?: boolean | undefined
+}
 
 /** Describes the instance. The port defaults to the server's. `signal` and `timeoutMs` limit the wait for the listing. */
 export interface ServiceRegisterOptions<Payload = null>

@@ -1,4 +1,4 @@
-import { shutdownOf, type ZooKeeper } from '@conclave/client'
+import { sheddable, shutdownOf, type ZooKeeper } from '@conclave/client'
 import { agentVerdict, awaitAgentVerdict, Backoff, deferred, orAborted, TimeoutError } from '@conclave/core'
 import { ServiceUnavailableError } from '../errors.ts'
 import { describeFailure, failureOf } from '../provider/service-fetch.ts'
@@ -6,6 +6,7 @@ import type { Address, ServiceRequest } from '../provider/service-request.ts'
 import { isDeclinedBy } from './leader-address.ts'
 import { limitNestedWait } from './nested-call.ts'
 import { ProbeGate, RETRY_DELAYS } from './probe-gate.ts'
+import { SHED_REQUEST } from './shed-request.ts'
 
 /** Marks the refusal of an owner that cannot load its shard. Such a refusal may last. The value is `again` if the previous owner has failed too. */
 export const NOT_LOADED_HEADER = 'conclave-not-loaded'
@@ -65,12 +66,21 @@ export class TermRoute {
     this.setHolder(undefined)
   }
 
-  async fetch(request: ServiceRequest): Promise<Response> {
-    this.#shedIfCrowded()
-    const limit = limitNestedWait(this.#zk.platform.clock, this.#to)
-    if (limit === undefined) return this.#fetch(request, request.signal)
-    const signal = AbortSignal.any([request.signal ?? [], limit.signal].flat())
-    return this.#fetch(request, signal).finally(limit.cancel)
+  fetch(request: ServiceRequest): Promise<Response> {
+    // A corrupt shard blocks its calls for as long as an absent server does.
+    const obstacle = (): string | undefined =>
+      this.#gate.obstacle === this.#notLoaded ? this.#notLoaded : undefined
+    const call = {
+      ...SHED_REQUEST,
+      what: `the request to ${this.#to.title}`,
+      signal: request.signal,
+      obstacle,
+    }
+    return sheddable(this.#zk, { ...call, isShedByDefault: true }, signal => {
+      const limit = limitNestedWait(this.#zk.platform.clock, this.#to)
+      if (limit === undefined) return this.#fetch(request, signal)
+      return this.#fetch(request, AbortSignal.any([signal ?? [], limit.signal].flat())).finally(limit.cancel)
+    })
   }
 
   /** The signal ends only the waits between attempts, so it leaves no attempt with an unknown outcome. */
@@ -115,24 +125,13 @@ export class TermRoute {
     return `${this.#to.holder} cannot load it`
   }
 
-  /** Calls may wait for long without a server, or for a corrupt shard. They must not fill the stable port, which also serves other routes. */
-  #shedIfCrowded(): void {
-    if (agentVerdict()?.isCrowded !== true) return
-    if (this.#zk.state === 'connected' && this.#gate.obstacle !== this.#notLoaded) return
-    throw this.#shedError('has too many pending requests')
-  }
-
   /** A call to a corrupt shard would hold up the drain until its timeout. */
   #shedIfDraining(): void {
     if (agentVerdict()?.state === 'draining' || shutdownOf(this.#zk).hasBegun('leave'))
-      throw this.#shedError('is draining')
-  }
-
-  #shedError(condition: string): ServiceUnavailableError {
-    return new ServiceUnavailableError(
-      `the request to ${this.#to.title} was not sent: ${this.#explain(this.#notLoaded)}, and this replica ${condition}`,
-      { outcome: 'not-applied' },
-    )
+      throw new ServiceUnavailableError(
+        `the request to ${this.#to.title} was not sent: ${this.#explain(this.#notLoaded)}, and this replica is draining`,
+        { outcome: 'not-applied' },
+      )
   }
 
   #explain(obstacle: string): string {

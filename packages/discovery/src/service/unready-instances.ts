@@ -1,7 +1,7 @@
 // An instance that only its agent's check holds back is not listed, but it may already have a cache. So `fetchAll` sends it
 // writes too. Such an instance has a stand-in with the fallback mark, which `Registration` keeps until the listing exists.
 
-import { shutdownOf, type ZooKeeper } from '@conclave/client'
+import { outsideRequests, sheddable, shutdownOf, type ZooKeeper } from '@conclave/client'
 import { formatEndpoint, messageOf, orAborted, warnAloud, type LogFields } from '@conclave/core'
 import { awaitBriefly } from '@conclave/recipes'
 import { WatchedInstances } from '../cache/watched-instances.ts'
@@ -11,6 +11,7 @@ import type { RequestContext } from '../provider/service-fetch.ts'
 import type { ServiceProviderOptions } from '../provider/service-provider.ts'
 import { endpointOf, type ServiceRequest } from '../provider/service-request.ts'
 import type { ServiceInstance } from '../service-instance.ts'
+import { SHED_REQUEST } from './shed-request.ts'
 
 /** How long a closing connection waits for a delivery in the background. */
 const CLOSE_TIMEOUT_MS = 2_000
@@ -23,6 +24,7 @@ export class UnreadyInstances {
   /** The instances whose last delivery has failed. Each outage logs one warning. */
   readonly #failing = new WeakSet<object>()
   #watching: Promise<void> | undefined
+  #isLoaded = false
 
   /** `path` contains the stand-ins. The watch starts at the first use, and ends with the client. */
   constructor(zk: ZooKeeper, path: string, options: ServiceProviderOptions) {
@@ -35,12 +37,18 @@ export class UnreadyInstances {
     return this.#instances.has(id)
   }
 
+  /** Resolves when the unready instances are known. */
+  load(): Promise<void> {
+    return (this.#watching ??= this.#watch())
+  }
+
   /** Returns the listed and the unready instances. */
   async withListed(
-    { provider }: RequestContext,
+    { provider, serviceName }: RequestContext,
     signal: AbortSignal | undefined,
   ): Promise<ServiceInstance[]> {
-    await orAborted((this.#watching ??= this.#watch()), signal)
+    const call = { ...SHED_REQUEST, what: `the request to ${serviceName}`, signal }
+    if (!this.#isLoaded) await sheddable(this.#zk, call, own => orAborted(this.load(), own))
     // An instance that has just moved between the two lists is in neither, until the reads in flight have returned.
     if (this.#zk.state === 'connected')
       await orAborted(
@@ -61,7 +69,9 @@ export class UnreadyInstances {
     called: readonly ServiceInstance[],
   ): Promise<void> {
     const shutdown = shutdownOf(this.#zk)
-    const delivering = this.#sendToRest(context, request, new Set(called.map(({ id }) => id)))
+    const delivering = outsideRequests(() =>
+      this.#sendToRest(context, request, new Set(called.map(({ id }) => id))),
+    )
     const cancel = shutdown.add('end', () =>
       shutdown.within(
         `the responses of the unready instances of ${context.serviceName}`,
@@ -119,6 +129,7 @@ export class UnreadyInstances {
     const source = new WatchedInstances(this.#zk, this.#path)
     try {
       await source.start((id, instance) => this.#update(id, instance), {})
+      this.#isLoaded = true
     } catch (error) {
       this.#watching = undefined
       void source.close()

@@ -1,4 +1,4 @@
-import { checkDuration, shutdownOf, type ZooKeeper } from '@conclave/client'
+import { checkDuration, outsideRequests, shutdownOf, type ZooKeeper } from '@conclave/client'
 import { checkOptions, reportToAgent, UsageError, type OptionNames } from '@conclave/core'
 import { amended, NotLeaderError } from '../errors.ts'
 import { mayStart, resignAtShutdown, untilRequestsDrained, type Candidacy } from '../service/candidacy.ts'
@@ -65,7 +65,7 @@ export class ShardOwner<State> implements Shards<State> {
     if (!mayStart(zk, serviceName, signal)) return
     if (this.isServing) throw new UsageError(`this connection already serves the shards of ${serviceName}`)
     const tenure = new ShardTenure({ ...this.#options, zk, candidacy, drainTimeoutMs })
-    const running = tenure.run()
+    const running = outsideRequests(() => tenure.run())
     const stop = (): boolean => {
       const hadShards = tenure.slots.size > 0
       tenure.stop()

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { BadVersionError, type ZooKeeper } from '@conclave/client'
 import { checkOptions, orAborted, UsageError, type OptionNames } from '@conclave/core'
 import { pathProblem } from '@conclave/protocol'
-import { limited, type WaitOptions } from '../wait.ts'
+import { limitedCall, type WaitOptions } from '../wait.ts'
 import { ConfigHistory } from './config-history.ts'
 import { readState } from './config-state.ts'
 import { editedText, updatedText } from './config-update.ts'
@@ -220,7 +220,7 @@ export class Config<T = unknown, Input = T> {
     options: WaitOptions,
     work: (signal: AbortSignal) => Promise<R>,
   ): Promise<R> {
-    return limited(this.#zk.platform.clock, `${operation} ${this.path}`, options, work)
+    return limitedCall(this.#zk, `${operation} ${this.path}`, options, work)
   }
 
   /** Returns the value as readers will parse it. */

@@ -1,6 +1,6 @@
 import type { ZooKeeper } from '@conclave/client'
 import { checkOptions } from '@conclave/core'
-import { limited, limitsOf, type WaitOptions } from '../wait.ts'
+import { limitedCall, limitsOf, type WaitOptions } from '../wait.ts'
 import { CONFIG_ROOT } from './config.ts'
 
 /** A configuration in a list, without its value. */
@@ -27,7 +27,7 @@ export async function listConfigs(
   options: WaitOptions & { readonly maxZnodes?: number | undefined } = {},
 ): Promise<ConfigList> {
   checkOptions('listConfigs', options, { maxZnodes: true })
-  return limited(zk.platform.clock, 'listing the configurations', limitsOf(options), signal =>
+  return limitedCall(zk, 'listing the configurations', limitsOf(options), signal =>
     list(zk, options.maxZnodes, signal),
   )
 }

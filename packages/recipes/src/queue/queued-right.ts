@@ -1,8 +1,8 @@
-import type { ZooKeeper } from '@conclave/client'
+import { sheddable, type ZooKeeper } from '@conclave/client'
 import { checkOptions } from '@conclave/core'
 import { LeaseEndedError } from '../errors.ts'
 import type { Lease } from '../lease.ts'
-import { WAIT_OPTIONS, type WaitOptions } from '../wait.ts'
+import { WAIT_OPTIONS, withSignal, type WaitOptions } from '../wait.ts'
 import { whileHeld } from '../while-held.ts'
 import { Contender, type Queue } from './contender.ts'
 
@@ -49,9 +49,12 @@ export class QueuedRight<L extends Lease = Lease> {
   }
 
   async #contend(queue: Queue, options: WaitOptions): Promise<L> {
-    checkOptions(`the wait for ${queue.what}`, options, WAIT_OPTIONS)
-    const contender = new Contender(this.#zk, queue)
-    return this.#toLease(await contender.acquire(options), contender)
+    const what = `the wait for ${queue.what}`
+    checkOptions(what, options, WAIT_OPTIONS)
+    return sheddable(this.#zk, { what, signal: options.signal }, async signal => {
+      const contender = new Contender(this.#zk, queue)
+      return this.#toLease(await contender.acquire(withSignal(options, signal)), contender)
+    })
   }
 }
 

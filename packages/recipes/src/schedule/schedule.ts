@@ -16,7 +16,7 @@ import { LeaseEndedError } from '../errors.ts'
 import type { Lease } from '../lease.ts'
 import { Lock } from '../lock.ts'
 import { decodeRecord, encodeRecord } from '../record-format.ts'
-import { limited, limitsOf, type WaitOptions } from '../wait.ts'
+import { limitedCall, limitsOf, type WaitOptions } from '../wait.ts'
 import { keepUntilReturned } from '../while-held.ts'
 import { nextTimeOf, planNext, type SchedulePlan, type ScheduleRecord, type ScheduleTimes } from './plan.ts'
 
@@ -252,7 +252,7 @@ export async function readSchedule(
   options: WaitOptions = {},
 ): Promise<ScheduleRecord | null> {
   try {
-    const { data } = await limited(zk.platform.clock, `reading ${path}`, limitsOf(options), signal =>
+    const { data } = await limitedCall(zk, `reading ${path}`, limitsOf(options), signal =>
       zk.getData(path, { signal }),
     )
     const json = decodeRecord(data, path)

@@ -1,7 +1,7 @@
-import type { ZooKeeper } from '@conclave/client'
+import { outsideRequests, type ZooKeeper } from '@conclave/client'
 import { checkOptions, processName, UsageError, uuid, type OptionNames } from '@conclave/core'
 import { awaitBriefly } from '../clean-up.ts'
-import { limited, limitsOf, orGivenUp, WAIT_OPTIONS, type WaitOptions } from '../wait.ts'
+import { limitedCall, limitsOf, orGivenUp, WAIT_OPTIONS, type WaitOptions } from '../wait.ts'
 import { Acquisition, type LockRequest } from './acquisition.ts'
 import { LockCall, type Grant } from './lock-call.ts'
 import { lockPath, type Terms } from './lock-znodes.ts'
@@ -92,7 +92,7 @@ export class TtlLocks {
     checkOptions('extend', options, TTL_OPTIONS)
     const locks = this.#locksOf(names)
     const terms = termsOf(options)
-    const grant = await this.#run('extending', options, call =>
+    const grant = await this.#runUnshed('extending', options, call =>
       call.extend(locks, terms, each => each.owner === terms.owner),
     )
     return grant === false ? null : publicGrant(grant)
@@ -103,7 +103,7 @@ export class TtlLocks {
     checkOptions('release', options, OWNER_OPTIONS)
     const locks = this.#locksOf(names)
     const owner = checkText('owner', options.owner)
-    const count = await this.#run('releasing', options, call =>
+    const count = await this.#runUnshed('releasing', options, call =>
       call.drop(locks, each => each.owner === owner),
     )
     return count === locks.length
@@ -113,7 +113,7 @@ export class TtlLocks {
   async releaseAll(options: TtlLockOwnerOptions): Promise<number> {
     checkOptions('releaseAll', options, OWNER_OPTIONS)
     const owner = checkText('owner', options.owner)
-    return this.#run('releasing', options, call => call.dropAll(each => each.owner === owner))
+    return this.#runUnshed('releasing', options, call => call.dropAll(each => each.owner === owner))
   }
 
   /**
@@ -146,13 +146,18 @@ export class TtlLocks {
         return running
       })
     } catch (error) {
-      if (undo !== undefined) await awaitBriefly(this.#zk, Promise.allSettled([undo()]))
+      if (undo !== undefined) await awaitBriefly(this.#zk, Promise.allSettled([outsideRequests(undo)]))
       throw error
     }
   }
 
+  /** A holder must always be able to keep or free its locks. */
+  #runUnshed<T>(what: string, options: WaitOptions, act: (call: LockCall) => Promise<T>): Promise<T> {
+    return outsideRequests(() => this.#run(what, options, act))
+  }
+
   #run<T>(what: string, options: WaitOptions, act: (call: LockCall) => Promise<T>): Promise<T> {
-    return limited(this.#zk.platform.clock, `${what} locks at ${this.path}`, limitsOf(options), signal => {
+    return limitedCall(this.#zk, `${what} locks at ${this.path}`, limitsOf(options), signal => {
       signal.throwIfAborted()
       const call = new LockCall(this.#zk, this.path, signal)
       return orGivenUp(act(call), signal, () => call.mayHaveChanged)

@@ -1,4 +1,4 @@
-import type { ZooKeeper } from '@conclave/client'
+import { outsideRequests, type ZooKeeper } from '@conclave/client'
 import { MAX_TIMER_MS, orAborted, sleep, type Timer } from '@conclave/core'
 import { awaitBriefly, awaitCleanUp } from '../clean-up.ts'
 import { LeaseEndedError } from '../errors.ts'
@@ -58,7 +58,7 @@ export async function whileExtended<T>(
     released.abort()
     deadline?.cancel()
     // A failed release must not hide the result of the function. The locks then expire.
-    const dropping = new LockCall(zk, root).drop(locks, isOwn).catch(() => {})
+    const dropping = outsideRequests(() => new LockCall(zk, root).drop(locks, isOwn)).catch(() => {})
     await orAborted(awaitCleanUp(zk, dropping), givenUp).catch(() => awaitBriefly(zk, dropping))
   }
   const checkHeld = (): void => {
@@ -68,7 +68,9 @@ export async function whileExtended<T>(
   const run = async (): Promise<T> => {
     try {
       checkHeld()
-      keepExtending().catch((error: unknown) => end(zk.state === 'closed' ? 'closed' : 'failed', error))
+      outsideRequests(keepExtending).catch((error: unknown) =>
+        end(zk.state === 'closed' ? 'closed' : 'failed', error),
+      )
       return await (async () => work(signal))().finally(checkHeld)
     } finally {
       await release()

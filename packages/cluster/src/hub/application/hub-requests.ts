@@ -2,6 +2,7 @@ import {
   closedClusterError,
   DEFAULT_OUTAGE_MS,
   hubOf,
+  sheddable,
   type HubDialer,
   type ZooKeeper,
 } from '@conclave/client'
@@ -39,6 +40,7 @@ export interface HubRequestOptions {
   readonly isPatient?: true
 }
 
+type AskOptions = HubRequestOptions & { readonly onItem?: ((item: never) => unknown) | undefined }
 type Args<Name extends ProcedureName> = Parameters<Procedures[Name]>
 type Result<Name extends ProcedureName> = ReturnType<Procedures[Name]>
 
@@ -65,10 +67,24 @@ export class HubRequests {
     this.#resends = new ResendQueue(zk.platform.clock)
   }
 
-  async ask<Name extends ProcedureName>(
+  /** A patient request is never shed, because it serves a worker or the whole connection. */
+  ask<Name extends ProcedureName>(
     name: Name,
     args: Args<Name>,
-    options: HubRequestOptions & { readonly onItem?: ((item: never) => unknown) | undefined } = {},
+    options: AskOptions = {},
+  ): Promise<Result<Name>> {
+    if (options.isPatient === true) return this.#ask(name, args, options)
+    const abortOutcome = onlyReads(name) ? 'not-applied' : 'unknown'
+    const call = { what: `the request '${name}'`, signal: options.signal, abortOutcome } as const
+    return sheddable({ platform: this.#platform }, call, signal =>
+      this.#ask(name, args, { ...options, signal }),
+    )
+  }
+
+  async #ask<Name extends ProcedureName>(
+    name: Name,
+    args: Args<Name>,
+    options: AskOptions,
   ): Promise<Result<Name>> {
     const items = this.read(name, args, options)
     for (;;) {

@@ -12,6 +12,17 @@ export function sendCommand(
   line: string,
   signal: AbortSignal | undefined,
 ): Promise<void> {
+  return connection.sheddable('the change of a queue', signal, own =>
+    pushCommand(connection, command, line, own),
+  )
+}
+
+function pushCommand(
+  connection: QueueConnection,
+  command: Command,
+  line: string,
+  signal: AbortSignal | undefined,
+): Promise<void> {
   return new Promise((resolve, reject) => {
     const settle: Entry['resolve'] = (_id, status) => {
       if (status?.[1] === 'refused' && status[3] !== undefined)

@@ -1,5 +1,6 @@
+import { sheddable } from '@conclave/client'
 import { currentActor, orAborted, sleep, unknownOptionError, UsageError } from '@conclave/core'
-import { limited, type WaitOptions } from '@conclave/recipes'
+import { limited, withSignal, type WaitOptions } from '@conclave/recipes'
 import { AMOUNT, DELAY, describeInvalid, FLAG, RATE_LIMIT, type Rule } from '../../base/tasks/option-rules.ts'
 import { addressOf, OWN_ID, parseAddress } from '../../base/tasks/own-id.ts'
 import { diagnoseAdd } from '../../base/tasks/queue-diagnostics.ts'
@@ -83,6 +84,8 @@ export class ConnectedQueue<Tasks> implements Queue<Tasks> {
   readonly name: string
   readonly #connection: QueueConnection
   readonly #preparer: TaskPreparer
+  /** Names an add in errors. */
+  readonly #addTitle: string
   readonly #waitMs: number
   readonly #roomMs: number
   readonly #startWorker: StartWorker
@@ -107,6 +110,7 @@ export class ConnectedQueue<Tasks> implements Queue<Tasks> {
     if (!(waitMs >= 1))
       throw new UsageError(`waitMs is ${waitMs}; it must be a number of milliseconds from 1`)
     this.name = name
+    this.#addTitle = `the add to the queue '${name}'`
     this.#connection = connection
     this.#preparer = new TaskPreparer(name, options, connection.source)
     this.#waitMs = waitMs
@@ -134,7 +138,10 @@ export class ConnectedQueue<Tasks> implements Queue<Tasks> {
   ): Promise<QueuedTask<TaskOutput<Tasks, Name, Encoding>>> {
     return diagnoseAdd(
       { queue: this.name, task },
-      trace => this.#add<TaskOutput<Tasks, Name, Encoding>>(task, input, options, trace),
+      trace =>
+        this.#connection.sheddable(this.#addTitle, options?.signal, signal =>
+          this.#add<TaskOutput<Tasks, Name, Encoding>>(task, input, withSignal(options, signal), trace),
+        ),
       idOf,
     )
   }
@@ -213,28 +220,32 @@ export class ConnectedQueue<Tasks> implements Queue<Tasks> {
       },
       onLastSent: turn.end,
       send: (part, onAdded) =>
-        new Promise<void>((resolve, reject) => {
-          // Check the room again. Other calls may have used it while a schema checked the array.
-          if (Array.isArray(tasks)) openAdds.assertRoom()
-          let left = part.length
-          const onDurable: Entry['resolve'] = (id, status) => {
-            onAdded(this.#handleOf(id, status))
-            if (--left === 0) resolve()
-          }
-          let hasFailed = false
-          const onFailed = (error: unknown): void => {
-            if (hasFailed) return
-            hasFailed = true
-            // Later tasks must not be added behind a gap.
-            for (const entry of entries) entry.isOver = true
-            reject(error as Error)
-          }
-          const entries = part.map(prepared => this.#entryOf(withTrace(prepared, trace), onDurable, onFailed))
-          pushAbortable(turn, entries, options.signal)
-        }).finally(
-          openAdds.hold(
-            part.length,
-            part.reduce((sum, { line }) => sum + line.length, 0),
+        this.#connection.sheddable(this.#addTitle, options.signal, signal =>
+          new Promise<void>((resolve, reject) => {
+            // Check the room again. Other calls may have used it while a schema checked the array.
+            if (Array.isArray(tasks)) openAdds.assertRoom()
+            let left = part.length
+            const onDurable: Entry['resolve'] = (id, status) => {
+              onAdded(this.#handleOf(id, status))
+              if (--left === 0) resolve()
+            }
+            let hasFailed = false
+            const onFailed = (error: unknown): void => {
+              if (hasFailed) return
+              hasFailed = true
+              // Later tasks must not be added behind a gap.
+              for (const entry of entries) entry.isOver = true
+              reject(error as Error)
+            }
+            const entries = part.map(prepared =>
+              this.#entryOf(withTrace(prepared, trace), onDurable, onFailed),
+            )
+            pushAbortable(turn, entries, signal)
+          }).finally(
+            openAdds.hold(
+              part.length,
+              part.reduce((sum, { line }) => sum + line.length, 0),
+            ),
           ),
         ),
     })
@@ -300,43 +311,56 @@ export class ConnectedQueue<Tasks> implements Queue<Tasks> {
   }
 
   retryDead(options?: WaitOptions): Promise<number> {
-    return this.#bulk.applyToDead('retry', options)
+    return this.#inBulk(options, own => this.#bulk.applyToDead('retry', own))
   }
 
   discardDead(options?: WaitOptions): Promise<number> {
-    return this.#bulk.applyToDead('discard', options)
+    return this.#inBulk(options, own => this.#bulk.applyToDead('discard', own))
   }
 
   cancelAll(filter: TaskQuery, options?: BulkOptions): Promise<number> {
-    return this.#bulk.apply('cancel', filter, options)
+    return this.#inBulk(options, own => this.#bulk.apply('cancel', filter, own))
   }
 
   retryAll(filter: TaskQuery, options?: SpreadOptions): Promise<number> {
-    return this.#bulk.apply('retry', filter, options)
+    return this.#inBulk(options, own => this.#bulk.apply('retry', filter, own))
   }
 
   discardAll(filter: TaskQuery, options?: BulkOptions): Promise<number> {
-    return this.#bulk.apply('discard', filter, options)
+    return this.#inBulk(options, own => this.#bulk.apply('discard', filter, own))
   }
 
   removeAll(filter: TaskQuery, options?: BulkOptions): Promise<number> {
-    return this.#bulk.apply('remove', filter, options)
+    return this.#inBulk(options, own => this.#bulk.apply('remove', filter, own))
   }
 
   runAllNow(filter: TaskQuery, options?: SpreadOptions): Promise<number> {
-    return this.#bulk.apply('runNow', filter, options)
+    return this.#inBulk(options, own => this.#bulk.apply('runNow', filter, own))
   }
 
   endWaits(options?: EndWaitsOptions): Promise<number> {
-    return this.#bulk.endWaits(options)
+    return this.#inBulk(options, own => this.#bulk.endWaits(own))
   }
 
   empty(options?: BulkOptions): Promise<number> {
-    return this.#bulk.empty(options)
+    return this.#inBulk(options, own => this.#bulk.empty(own))
   }
 
   remove(options?: BulkOptions): Promise<number> {
-    return this.#bulk.remove(options)
+    return this.#inBulk(options, own => this.#bulk.remove(own))
+  }
+
+  /** A bulk action is shed as a whole, because its first steps may already have been applied. */
+  #inBulk<Options extends WaitOptions>(
+    options: Options | undefined,
+    act: (options: Options | undefined) => Promise<number>,
+  ): Promise<number> {
+    const what = `the change of the queue '${this.name}'`
+    return sheddable(
+      this.#connection.source.zk,
+      { what, signal: options?.signal, abortOutcome: 'unknown' },
+      signal => act(withSignal(options!, signal)),
+    )
   }
 
   drained(options: WaitOptions = {}): Promise<void> {

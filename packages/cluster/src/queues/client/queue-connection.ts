@@ -2,7 +2,7 @@
 // `TaskPreparer`, `AddOrder` and the `Outbox`. The `Producer` sends it in a frame over the
 // `LeaderConnection`, or else to the inbox. The `OutcomeWatch` waits for results.
 
-import { closedClusterError } from '@conclave/client'
+import { closedClusterError, outsideRequests, sheddable } from '@conclave/client'
 import {
   deferred,
   Lifecycle,
@@ -14,7 +14,7 @@ import {
   type Clock,
   type Deferred,
 } from '@conclave/core'
-import { limited, orGivenUp, type WaitOptions } from '@conclave/recipes'
+import { limited, orGivenUp, withSignal, type WaitOptions } from '@conclave/recipes'
 import { untilAnswered } from '../../base/znodes/until-answered.ts'
 import { formatTaskId, type TaskId } from '../../base/tasks/task-id.ts'
 import { within } from '../../base/znodes/within.ts'
@@ -128,6 +128,15 @@ export class QueueConnection {
     this.#order.push(entry)
   }
 
+  /** Runs an add or a command, unless it is shed. Both also wait while a hub takes no writes. */
+  sheddable<Result>(
+    what: string,
+    signal: AbortSignal | undefined,
+    send: (signal: AbortSignal | undefined) => Promise<Result>,
+  ): Promise<Result> {
+    return sheddable(this.source.zk, { what, signal, obstacle: () => this.source.route.trouble }, send)
+  }
+
   /** For an add that may have to wait before it can push. Throws `ClosedError`. */
   takeTurn(queue: string): Turn {
     this.assertOpen()
@@ -150,7 +159,14 @@ export class QueueConnection {
   }
 
   /** Asks the leader, and asks again if another leader takes over. Throws `NoQueueLeaderError`. */
-  async ask<Answer>(request: Request, options: WaitOptions = {}, watch: AnswerWatch = {}): Promise<Answer> {
+  ask<Answer>(request: Request, options: WaitOptions = {}, watch: AnswerWatch = {}): Promise<Answer> {
+    if (WATCHING.includes(request.type)) return this.#ask(request, options, watch)
+    return sheddable(this.source.zk, { what: 'the request to the queues', signal: options?.signal }, signal =>
+      this.#ask(request, withSignal(options, signal), watch),
+    )
+  }
+
+  async #ask<Answer>(request: Request, options: WaitOptions, watch: AnswerWatch): Promise<Answer> {
     this.assertOpen()
     this.#checkScope(request)
     warnOfIgnored('this method of a queue or a task', options)
@@ -294,13 +310,15 @@ export class QueueConnection {
   }
 
   #start(): Promise<LeaderConnection> {
-    this.#starting ??= untilAnswered(this.source.zk, () => this.#connect(), this.#closing.signal).catch(
-      (error: unknown) => {
-        this.#starting = undefined
-        this.#outcomes.failAll(() => error)
-        throw error
-      },
-    )
+    this.#starting ??= untilAnswered(
+      this.source.zk,
+      () => outsideRequests(() => this.#connect()),
+      this.#closing.signal,
+    ).catch((error: unknown) => {
+      this.#starting = undefined
+      this.#outcomes.failAll(() => error)
+      throw error
+    })
     return this.#starting
   }
 

@@ -1,3 +1,4 @@
+import { outsideRequests } from '@conclave/client'
 import { currentActor, UsageError } from '@conclave/core'
 import { limited, type WaitOptions } from '@conclave/recipes'
 import type { EventsOptions } from '../../jobs/job-events.ts'
@@ -132,7 +133,7 @@ export class TaskHandle<Output> implements QueuedTask<Output> {
     warnOfIgnored('result', options)
     const isLimited = (options?.timeoutMs ?? options?.signal) !== undefined
     const id = this.#id
-    if (typeof id === 'string') return this.#resultByAddress(options ?? {}, isLimited)
+    if (typeof id === 'string') return outsideRequests(() => this.#resultByAddress(options ?? {}, isLimited))
     if (!isTaskThread()) return this.#result(id, options, isLimited)
     const target = { task: id, isLimited: options?.timeoutMs !== undefined }
     return waitLending(target, options?.signal, signal => this.#result(id, { ...options, signal }, isLimited))
