@@ -54,6 +54,13 @@ groups:
           summary: Callers cannot reach the service {{ $labels.service }} of {{ $labels.job }} at {{ $labels.address }}.
           runbook_url: docs/guides/alerts.md#conclaveserviceunreachable
 
+      - alert: ConclaveTokensFell
+        expr: max by (job) (conclave_troubles{kind="tokensFell"}) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: Fencing tokens of {{ $labels.job }} have gone back, so fenced writes may fail.
+          runbook_url: docs/guides/alerts.md#conclavetokensfell
+
       - alert: ConclaveServerDown
         expr: min by (job) (conclave_troubles{kind="serverDown"}) > 0
         for: 10m

@@ -84,6 +84,21 @@ tests:
               runbook_url: docs/guides/alerts.md#conclaveserviceunreachable
       - { eval_time: 4m, alertname: ConclaveServiceUnreachable }
 
+  - name: fencing tokens go back, and are raised
+    interval: 1m
+    input_series:
+      - series: 'conclave_troubles{job="shop", instance="a", kind="tokensFell"}'
+        values: 0 1 0
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: ConclaveTokensFell
+        exp_alerts:
+          - exp_labels: { severity: critical, job: shop }
+            exp_annotations:
+              summary: Fencing tokens of shop have gone back, so fenced writes may fail.
+              runbook_url: docs/guides/alerts.md#conclavetokensfell
+      - { eval_time: 2m, alertname: ConclaveTokensFell }
+
   - name: no gateway was ever scraped
     interval: 1m
     input_series: []

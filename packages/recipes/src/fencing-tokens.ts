@@ -8,6 +8,7 @@ import {
   TOKEN_OFFSET_PATH,
   type TokenOffset,
 } from '@conclave/protocol'
+import { tokenHistoryOf, type TokenHistory } from './token-history.ts'
 
 /** A cluster takes the tokens that users see from its own counter, and compares those of its election with zxids. */
 const CLUSTERS = '/conclave/'
@@ -29,7 +30,21 @@ const OFFSETS = new WeakMap<ZooKeeper, Promise<StoredOffset>>()
  */
 export async function fencingTokenOf(zk: ZooKeeper, path: string, zxid: bigint): Promise<bigint> {
   const { offset, before, mzxid } = await offsetFor(zk, path)
-  return zxid + (zxid > mzxid ? offset : before)
+  const token = zxid + (zxid > mzxid ? offset : before)
+  historyFor(zk, path)?.onSeen(token)
+  return token
+}
+
+/** Like `fencingTokenOf`, for a write that this session has just made. It notices if the tokens have gone back. */
+export async function newFencingToken(zk: ZooKeeper, path: string, zxid: bigint): Promise<bigint> {
+  const token = await fencingTokenOf(zk, path, zxid)
+  historyFor(zk, path)?.onWritten(path, token)
+  return token
+}
+
+/** Returns `undefined` for a cluster's own elections, whose tokens have no offset. */
+export function historyFor(zk: ZooKeeper, path: string): TokenHistory | undefined {
+  return path.startsWith(CLUSTERS) ? undefined : tokenHistoryOf(zk)
 }
 
 /** Whether the data of these servers have come from other servers, so that the zxids have begun again. @internal */

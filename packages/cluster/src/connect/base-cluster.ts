@@ -1,6 +1,7 @@
 import { closedClusterError, outsideRequests, sheddable, type ZooKeeper } from '@conclave/client'
 import { Lifecycle } from '@conclave/core'
 import {
+  reportFallenTokens,
   ServiceTable,
   type ServiceOptions,
   type ShardedService,
@@ -104,6 +105,7 @@ export abstract class BaseCluster<Tasks> {
     this.#services = new ServiceTable(this.zk)
     this.#lifecycle = new Lifecycle(`the connection to cluster ${queues.source.layout.cluster}`)
     this.#lifecycle.start()
+    reportFallenTokens(this.zk)
   }
 
   async submit<Name extends TaskName<Tasks>, Encoding extends ValueEncoding = 'json'>(

@@ -6,6 +6,7 @@ const SERVICE_TROUBLES: readonly Trouble['kind'][] = [
   'serviceLeaderless',
   'shardsOwnerless',
   'serviceUnreachable',
+  'tokensFell',
 ]
 
 /** Returns the headline while one of the user's programs or services does not serve. */

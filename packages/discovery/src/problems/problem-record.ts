@@ -1,5 +1,6 @@
-// A process reports the outages of a service that only it can see: its `lead` has rejected, or its calls cannot connect to a
-// listed address. `ProblemReporter` writes these ephemeral records, and `readServiceProblems` sums them up for the views.
+// A process reports the outages of a service that only it can see: its `lead` has rejected, its calls cannot connect to a
+// listed address, or its fencing tokens have gone back. `OwnRecord` writes such an ephemeral record, and
+// `readServiceProblems` sums them up for the views.
 
 import { isRecord, parseJson } from '@conclave/core'
 import { baseName, childPath, parentPath } from '@conclave/protocol'
@@ -19,8 +20,8 @@ export interface ErrorIdentity {
   readonly code?: string | undefined
 }
 
-/** Starts the name of a record's znode, so that many records of one kind cannot hide the other kind. */
-export type RecordKind = 'lead' | 'calls'
+/** Starts the name of a record's znode, so that many records of one kind cannot hide the other kinds. */
+export type RecordKind = 'lead' | 'calls' | 'tokens'
 
 export interface Failure {
   /** `host:port`. Only the failures of calls have an address. */

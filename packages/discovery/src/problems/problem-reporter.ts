@@ -1,19 +1,11 @@
 import { setMaxListeners } from 'node:events'
-import { shutdownOf, type ZooKeeper } from '@conclave/client'
-import { processName, uuid, type Timer } from '@conclave/core'
-import { childPath } from '@conclave/protocol'
-import { PersistentNode } from '@conclave/recipes'
+import type { ZooKeeper } from '@conclave/client'
+import type { Timer } from '@conclave/core'
 import { NOT_LEADER_HEADER } from '../errors.ts'
 import { endpointOf, type Address, type CallObserver } from '../provider/service-request.ts'
+import { OwnRecord } from './own-record.ts'
 import { probeCallee } from './probe-callee.ts'
-import {
-  encodeProblemRecord,
-  folderOf,
-  identityOfError,
-  serviceNameOf,
-  type Failure,
-  type RecordKind,
-} from './problem-record.ts'
+import { identityOfError, serviceNameOf } from './problem-record.ts'
 import {
   MAX_SUSPECTS,
   ReachabilityMachine,
@@ -31,13 +23,16 @@ export class ProblemReporter implements CallObserver {
   readonly #zk: ZooKeeper
   readonly #servicePath: string
   readonly #machine = new ReachabilityMachine()
-  readonly #records = new Map<RecordKind, PersistentNode>()
+  readonly #leadRecord: OwnRecord
+  readonly #callsRecord: OwnRecord
   readonly #closing = new AbortController()
   #ticking: Timer | undefined
 
   constructor(zk: ZooKeeper, servicePath: string) {
     this.#zk = zk
     this.#servicePath = servicePath
+    this.#leadRecord = new OwnRecord(zk, serviceNameOf(servicePath), 'lead')
+    this.#callsRecord = new OwnRecord(zk, serviceNameOf(servicePath), 'calls')
     // Each probe listens while it connects or reads.
     setMaxListeners(4 * MAX_SUSPECTS, this.#closing.signal)
     zk.on('state', ({ state }) => {
@@ -58,15 +53,15 @@ export class ProblemReporter implements CallObserver {
 
   /** Settles like the campaign, and records its rejection. */
   async followCampaign(campaign: Promise<void>): Promise<void> {
-    const withdraw = (): void => this.#publish('lead', [])
-    const recovery = this.#records.has('lead')
+    const withdraw = (): void => this.#leadRecord.publish([])
+    const recovery = this.#leadRecord.isPublished
       ? this.#zk.platform.clock.setTimer(RECOVERY_MS, withdraw, { unref: true })
       : undefined
     try {
       await campaign
       withdraw()
     } catch (error) {
-      this.#publish('lead', [{ error: identityOfError(error) }])
+      this.#leadRecord.publish([{ error: identityOfError(error) }])
       throw error
     } finally {
       recovery?.cancel()
@@ -77,7 +72,7 @@ export class ProblemReporter implements CallObserver {
     if (this.#zk.state === 'closed') return
     for (const effect of this.#machine.step(event)) {
       if (effect.type === 'probe') void this.#probe(effect)
-      else this.#publish('calls', effect.failures)
+      else this.#callsRecord.publish(effect.failures)
     }
     if (!this.#machine.isIdle)
       this.#ticking ??= this.#zk.platform.clock.setTimer(TICK_MS, () => this.#tick(), { unref: true })
@@ -96,30 +91,6 @@ export class ProblemReporter implements CallObserver {
       () => undefined,
     )
     this.#step({ type: 'probed', probe, error, nowMs: this.#zk.platform.clock.nowMs() })
-  }
-
-  /** No failures withdraw the record. */
-  #publish(kind: RecordKind, failures: readonly Failure[]): void {
-    const zk = this.#zk
-    const record = this.#records.get(kind)
-    if (failures.length === 0) {
-      this.#records.delete(kind)
-      record?.close().catch(() => {})
-      return
-    }
-    // Errors during a shutdown are no outage.
-    if (zk.state === 'closed' || shutdownOf(zk).hasBegun('leave')) return
-    const data = encodeProblemRecord({ process: processName(), failures })
-    if (record !== undefined) {
-      if (record.data !== data) record.setData(data).catch(() => {})
-      return
-    }
-    const path = childPath(folderOf(serviceNameOf(this.#servicePath)), `${kind}-${uuid(zk.platform.random)}`)
-    const created = new PersistentNode(zk, path, { data })
-    this.#records.set(kind, created)
-    created.start().catch(() => {
-      if (this.#records.get(kind) === created) this.#records.delete(kind)
-    })
   }
 }
 

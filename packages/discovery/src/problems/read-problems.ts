@@ -24,9 +24,9 @@ export interface ServiceProblem {
   readonly service: string
   /**
    * `noLeader`: `lead` has rejected, and no candidate is left. `noOwner`: shards fail to load, or no replica serves them.
-   * `unreachable`: calls cannot connect to a listed address.
+   * `unreachable`: calls cannot connect to a listed address. `tokensFell`: fencing tokens have gone back.
    */
-  readonly kind: 'noLeader' | 'noOwner' | 'unreachable'
+  readonly kind: 'noLeader' | 'noOwner' | 'unreachable' | 'tokensFell'
   /** How many shards have no owner, and the first ten of them. */
   readonly shards?: { readonly count: number; readonly first: readonly number[] } | undefined
   /** The `host:port` that is unreachable. */
@@ -58,6 +58,8 @@ export function describeServiceProblem({ kind, address, shards, error, processes
   const named = processes.slice(0, MAX_NAMED_PROCESSES).join(', ')
   const who = processes.length > MAX_NAMED_PROCESSES ? `${named} and others` : named
   if (kind === 'unreachable') return `${address} is unreachable from ${who} (${error.code ?? error.name})`
+  if (kind === 'tokensFell')
+    return `fencing tokens have gone back in ${who}; run 'conclave zk raise-tokens', and then restart the replicas`
   const where = `${who} (${error.name}${error.code === undefined ? '' : ` ${error.code}`})`
   if (shards === undefined) return `no replica leads, because lead() has rejected in ${where}`
   const { count, first } = shards
@@ -95,16 +97,17 @@ async function readService(
       .flatMap(znode => decodeProblemRecord(znode?.data ?? null) ?? [])
       .sort((a, b) => a.process.localeCompare(b.process))
   }
-  const [rejections, calls] = await Promise.all([read('lead'), read('calls')])
+  const [rejections, calls, falls] = await Promise.all([read('lead'), read('calls'), read('tokens')])
   // A waiting candidate is about to lead, so a failover is no problem.
   const isLeaderless = rejections.length > 0 && (await readElection(zk, election, { signal })) === undefined
   return [
     ...(isLeaderless ? sumUp(service, 'noLeader', rejections) : []),
+    ...sumUp(service, 'tokensFell', falls),
     ...sumUp(service, 'unreachable', calls),
   ]
 }
 
-/** Returns one problem for each address, or a single one for a missing leader. */
+/** Returns one problem for each address, or a single problem for the other kinds. */
 function sumUp(
   service: string,
   kind: ServiceProblem['kind'],

@@ -30,6 +30,7 @@ export const TroubleKind = z.enum([
   'programFailing',
   'serviceLeaderless',
   'serviceUnreachable',
+  'tokensFell',
   'shardsOwnerless',
 ])
 export type TroubleKind = z.infer<typeof TroubleKind>

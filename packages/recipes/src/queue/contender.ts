@@ -13,7 +13,7 @@ import { awaitBriefly, awaitCleanUp } from '../clean-up.ts'
 import { DEPRECATED_LEASE_MEMBERS, notifyLateListeners } from '../deprecated.ts'
 import { LeaseEndedError } from '../errors.ts'
 import { ensureContainer } from '../ensure-container.ts'
-import { fencingTokenOf, prefetchTokenOffset } from '../fencing-tokens.ts'
+import { historyFor, newFencingToken, prefetchTokenOffset } from '../fencing-tokens.ts'
 import { guaranteedDelete } from '../guaranteed-delete.ts'
 import type { Lease } from '../lease.ts'
 import { limited, type WaitOptions } from '../wait.ts'
@@ -262,7 +262,7 @@ export class Contender {
       try {
         const { path: own, stat } = await creating
         if (hasSpentNumber(own)) return await this.#renumber(own, stat.czxid)
-        const token = await fencingTokenOf(this.#zk, path, stat.czxid).catch((error: unknown) => {
+        const token = await newFencingToken(this.#zk, path, stat.czxid).catch((error: unknown) => {
           guaranteedDelete(this.#zk, own).catch(() => {})
           throw error
         })
@@ -357,7 +357,7 @@ export class Contender {
       { op: 'setData', path: this.#queue.path, data: name },
     ])
     const { mzxid } = (written as { readonly stat: Stat }).stat
-    return { type: 'officeTaken', fencingToken: await fencingTokenOf(this.#zk, this.#queue.path, mzxid) }
+    return { type: 'officeTaken', fencingToken: await newFencingToken(this.#zk, this.#queue.path, mzxid) }
   }
 
   async #verify(name: string): Promise<Reply> {
@@ -382,6 +382,7 @@ export class Contender {
       ...DEPRECATED_LEASE_MEMBERS,
     }
     holders.set(lease, this)
+    historyFor(this.#zk, this.#queue.path)?.onGranted(this.#queue.path, lease)
     return lease
   }
 

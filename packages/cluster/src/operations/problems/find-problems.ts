@@ -2,10 +2,16 @@
 
 import type { Problem, ProblemFacts, ProblemGroup, ProblemRule } from './problem.ts'
 import { programFailing } from './program-rules.ts'
-import { serviceLeaderless, serviceUnreachable, shardsOwnerless } from './service-rules.ts'
+import { serviceLeaderless, serviceUnreachable, shardsOwnerless, tokensFell } from './service-rules.ts'
 
 /** The most urgent first. */
-const RULES: readonly ProblemRule[] = [programFailing, serviceLeaderless, shardsOwnerless, serviceUnreachable]
+const RULES: readonly ProblemRule[] = [
+  programFailing,
+  serviceLeaderless,
+  shardsOwnerless,
+  tokensFell,
+  serviceUnreachable,
+]
 
 /** Derives the problems of programs and services, and groups them by kind. @internal */
 export function findProblemGroups(facts: ProblemFacts): ProblemGroup[] {

@@ -23,7 +23,8 @@ export interface Problem {
 /** All problems of one kind. @internal */
 export interface ProblemGroup {
   /** The HTTP API and the metrics publish these names. */
-  readonly kind: 'programFailing' | 'serviceLeaderless' | 'shardsOwnerless' | 'serviceUnreachable'
+  readonly kind:
+    'programFailing' | 'serviceLeaderless' | 'shardsOwnerless' | 'tokensFell' | 'serviceUnreachable'
   readonly title: string
   /** How many programs, services, shards or addresses are affected. */
   readonly count: number

@@ -25,6 +25,14 @@ export const shardsOwnerless: ProblemRule = facts => {
   return { kind: 'shardsOwnerless', title, count, problems }
 }
 
+export const tokensFell: ProblemRule = facts => {
+  const advice =
+    "The servers have lost data, so your storage may reject fenced writes. Restore a backup, or run 'conclave zk raise-tokens'. Then restart the replicas, because leaders and shard owners keep their low tokens."
+  const problems = reportsOf(facts, 'tokensFell').map(report => problemOf(report, 'critical', advice))
+  const title = `The fencing tokens of ${subjectOf(problems)} have gone back`
+  return { kind: 'tokensFell', title, count: problems.length, problems }
+}
+
 export const serviceUnreachable: ProblemRule = facts => {
   const reports = reportsOf(facts, 'unreachable')
   const problems = reports.map(report => {

@@ -196,7 +196,9 @@ export const Status = z.object({
     .array(
       z.object({
         service: z.string().describe('The name, or the path of a service outside `/services`.'),
-        kind: z.string().describe('`noLeader`, `noOwner` or `unreachable`. Later releases may add kinds.'),
+        kind: z
+          .string()
+          .describe('`noLeader`, `noOwner`, `tokensFell` or `unreachable`. Later releases may add kinds.'),
         address: z.string().optional().describe('The `host:port` that is unreachable.'),
         shards: z
           .object({ count: Count, first: z.array(Count) })
