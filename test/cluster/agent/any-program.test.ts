@@ -170,6 +170,7 @@ test.each([
   ['--name a/b -- true', 2, "'a/b' cannot be the name of a program"],
   ['--listen 65536 -- true', 2, 'a port from 1 to 65535'],
   ['--listen 3000', 2, '--listen needs a program'],
+  ['--connected-path /connected -- true', 2, 'needs --listen'],
   ['--trust-proxy -- true', 2, 'need --listen'],
   ['tasks.js', 2, 'put -- before a program'],
 ])('refusal - up %s', async (words, code, text) => {

@@ -135,6 +135,7 @@ const INVALID: Readonly<Record<string, string>> = {
   '--max-losses': '-1',
   '--max-memory': '0',
   '--max-pending': '0',
+  '--connected-path': 'connected',
   '--max-connections': '0',
   '--max-missed': '-1',
   '--max-outcomes': '0',

@@ -41,6 +41,7 @@ class PortHandle implements StablePort, ThreadUser {
   readonly #crowdedPorts = new Set<number>()
   #nextId = 0
   #routes: ToProxy = { type: 'route', replicas: [] }
+  #connection: ToProxy = { type: 'connection', isConnected: false }
   /** Set until the first bind succeeds. */
   #opening:
     | { resolve(): void; reject(error: unknown): void; onBlocked: ((problem: string) => void) | undefined }
@@ -68,6 +69,11 @@ class PortHandle implements StablePort, ThreadUser {
     this.#routes = routes
   }
 
+  setConnected(isConnected: boolean): void {
+    this.#connection = { type: 'connection', isConnected }
+    this.#send(this.#connection)
+  }
+
   drain(port: number): Promise<void> {
     return this.#ask({ type: 'drain', id: this.#nextId++, port })
   }
@@ -93,6 +99,7 @@ class PortHandle implements StablePort, ThreadUser {
   onThreadStart(): void {
     this.#send({ type: 'create', options: this.#options })
     this.#send(this.#routes)
+    this.#send(this.#connection)
     if (this.#shouldListen) this.#send({ type: 'listen' })
   }
 

@@ -7,6 +7,7 @@ import type { Socket } from 'node:net'
 import type { StablePortOptions } from './stable-port.ts'
 import { acceptFirst } from './accept-first.ts'
 import { Backends } from './backends.ts'
+import { ConnectedCheck } from './connected-check.ts'
 import { ForwardedRequest, type ProxyContext } from './forwarded-request.ts'
 import { encodeHead, hasBody, sortHeaders } from './headers.ts'
 import type { BackendEvent } from './messages.ts'
@@ -25,6 +26,7 @@ const MAX_PIPELINED_REQUESTS = 32
 export interface Proxy {
   readonly server: Server
   readonly backends: Backends
+  readonly check: ConnectedCheck
   /** Runs `work` after the requests that have arrived have chosen their replicas. */
   readonly schedule: (work: () => void) => void
 }
@@ -43,7 +45,9 @@ export function createProxy(
     idleTimeoutMs,
     onFailure,
   }
+  const check = new ConnectedCheck(options.connectedPath, context.backends)
   const server = createServer({ ...SERVER_OPTIONS, keepAliveTimeout: idleTimeoutMs }, (request, response) => {
+    if (check.matches(request)) return check.answer(response)
     const forwarded = new ForwardedRequest(context, request, response)
     if (response.socket === null) awaitTurn(request.socket, response, () => forwarded.start())
     else schedule(() => forwarded.start())
@@ -67,7 +71,7 @@ export function createProxy(
     for (const event of ['drain', 'timeout']) socket.on(event, () => response.emit(event))
     new ForwardedRequest(context, request, response, true).start()
   })
-  return { server, backends: context.backends, schedule }
+  return { server, backends: context.backends, check, schedule }
 }
 
 function isWebSocket(request: IncomingMessage): boolean {

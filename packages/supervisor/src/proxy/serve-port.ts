@@ -30,7 +30,7 @@ export function servePort(
     failures.set(reason, (failures.get(reason) ?? 0) + 1)
   }
 
-  const { server, backends, schedule } = createProxy(options, countFailure, send)
+  const { server, backends, check, schedule } = createProxy(options, countFailure, send)
   const listener = new Listener(server, {
     address: { host: options.host, port: options.port, backlog: BACKLOG, exclusive: true },
     onBindFailure: ({ message, code }) => send({ type: 'bindFailed', reason: message, code }),
@@ -67,6 +67,9 @@ export function servePort(
         return
       case 'route':
         return route(message.replicas, message.standby)
+      case 'connection':
+        check.isConnected = message.isConnected
+        return
       case 'drain':
         void backends.drain(message.port).then(() => send({ type: 'done', id: message.id }))
         return

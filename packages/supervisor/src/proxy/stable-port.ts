@@ -21,12 +21,19 @@ export interface StablePortOptions {
   readonly maxConnections?: number | undefined
   /** A connection without traffic closes after this time, and its waiting request gets the status 504. Default 75,000 ms. */
   readonly idleTimeoutMs?: number | undefined
+  /**
+   * A path for a load balancer's check, such as `/connected`. The port answers it with 200 while the agent reaches its servers
+   * and has a healthy replica, and otherwise with 503. Default: every path goes to the replicas.
+   */
+  readonly connectedPath?: string | undefined
 }
 
 /** The agent's view of its proxy. @internal */
 export interface StablePort {
   /** Sends new requests only to these replicas. `standby` gets a retry that none of them can take. */
   route(replicas: readonly Endpoint[], standby?: Endpoint): void
+  /** Says whether the agent reaches its servers. See `connectedPath`. */
+  setConnected?(isConnected: boolean): void
   /** Resolves when the replica on this port has no open request. Take the replica out of the routes first. */
   drain(port: number): Promise<void>
   /**
@@ -62,11 +69,17 @@ const OPTIONS: OptionNames<StablePortOptions> = {
   maxPendingRequests: true,
   maxConnections: true,
   idleTimeoutMs: true,
+  connectedPath: true,
 }
 
 /** Throws `UsageError`. @internal */
 export function checkStablePort(options: StablePortOptions): void {
   checkOptions('listen', options, OPTIONS)
+  const { connectedPath = '/' } = options
+  if (typeof connectedPath !== 'string' || !/^\/[\w.~/-]*$/.test(connectedPath))
+    throw new UsageError(
+      `listen.connectedPath is '${connectedPath}'; it must be a plain path, such as /connected`,
+    )
   const { port, maxPendingRequests = 1, maxConnections = 1, idleTimeoutMs = 1 } = options
   for (const [name, value] of Object.entries({ port, maxPendingRequests, maxConnections, idleTimeoutMs })) {
     const max = name === 'port' ? 65_535 : MAX_TIMER_MS

@@ -8,6 +8,7 @@ import type { Worker } from 'node:worker_threads'
 import { eventually, freePort } from '@conclave/testing'
 import { expect, onTestFinished, test } from 'vitest'
 import { openStablePort } from '../../src/proxy/open-stable-port.ts'
+import { listen } from './rig.ts'
 
 const host = '127.0.0.1'
 
@@ -52,6 +53,28 @@ test('stable port - all ports share one thread, which ends with the last port', 
   await Promise.all([b.stablePort.close(), successor.stablePort.close()])
   expect(threads.map(thread => thread.threadId)).toEqual([-1])
   await (await openApp('d')).serves()
+})
+
+test('stable port - connectedPath passes only with servers and a replica, also in a new thread', async () => {
+  const threads = watchThreads()
+  const replica = { host, port: await listen(createServer((_, response) => response.end('replica'))) }
+  const port = await freePort()
+  const stablePort = await openStablePort({ port, connectedPath: '/connected' }, { log: () => {} }, () => {})
+  onTestFinished(() => stablePort.close())
+  const answers = (path: string, expected: string) =>
+    eventually(async () => {
+      const response = await fetch(`http://${host}:${port}${path}`)
+      return expect(`${response.status} ${await response.text()}`).toContain(expected)
+    })
+  stablePort.route([replica])
+  await answers('/connected/users', '200 replica')
+  await answers('/connected', '503 no coordination server')
+  stablePort.setConnected!(true)
+  await answers('/connected?from=balancer', '200 connected')
+  await threads[0]!.terminate()
+  await answers('/connected', '200 connected')
+  stablePort.route([])
+  await answers('/connected', '503')
 })
 
 test('stable port - a port that cannot bind leaves the others alone', async () => {

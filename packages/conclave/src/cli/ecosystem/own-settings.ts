@@ -11,6 +11,7 @@ const NAMES: readonly (keyof ProgramValues)[] = [
   'maxPending',
   'maxConnections',
   'idleTimeout',
+  'connectedPath',
   'port',
   'check',
   'checkInterval',

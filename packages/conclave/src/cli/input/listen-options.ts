@@ -9,6 +9,7 @@ export interface ListenValues {
   readonly maxPending?: number
   readonly maxConnections?: number
   readonly idleTimeout?: number
+  readonly connectedPath?: string
 }
 
 export function addListenOptions(command: Command): Command {
@@ -34,13 +35,20 @@ export function addListenOptions(command: Command): Command {
       'with --listen: close connections that are idle for this long (default: 75s)',
       positiveDuration,
     )
+    .option(
+      '--connected-path <path>',
+      "with --listen: answer a load balancer's check at this path, with 503 while this host has no hub or no healthy replica",
+      parsePath,
+    )
 }
 
 /** Throws `UsageError`. */
 export function stablePortOf(values: ListenValues, hasProgram: boolean): StablePortOptions | undefined {
-  const { listen, trustProxy, maxPending, maxConnections, idleTimeout } = values
+  const { listen, trustProxy, maxPending, maxConnections, idleTimeout, connectedPath } = values
   if (listen === undefined && (trustProxy ?? maxPending ?? maxConnections ?? idleTimeout) !== undefined)
     throw new UsageError('--trust-proxy, --max-pending, --max-connections and --idle-timeout need --listen')
+  if (listen === undefined && connectedPath !== undefined)
+    throw new UsageError('--connected-path needs --listen')
   if (listen !== undefined && !hasProgram)
     throw new UsageError('--listen needs a program that serves HTTP, after --')
   return (
@@ -50,8 +58,14 @@ export function stablePortOf(values: ListenValues, hasProgram: boolean): StableP
       maxPendingRequests: maxPending,
       maxConnections,
       idleTimeoutMs: idleTimeout,
+      connectedPath,
     }
   )
+}
+
+function parsePath(text: string): string {
+  if (/^\/[\w.~/-]*$/.test(text)) return text
+  throw new InvalidArgumentError('It must be a plain path, such as /connected.')
 }
 
 function parseAddress(text: string): Endpoint {
