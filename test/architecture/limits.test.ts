@@ -94,6 +94,7 @@ const ROWS: Readonly<Record<string, readonly Source[]>> = {
   'time for a replica to shut down': [
     () => Math.max(...valuesOf('supervisor/machines/replica-machine graceMs')),
   ],
+  'wait for a server with `--start-offline`': ['cluster/agent/offline-start OFFLINE_DELAY_MS'],
   'time to evaluate an ecosystem file': ['conclave/cli/ecosystem/load-file EVALUATION_TIMEOUT_MS'],
   'output that `logs` keeps per replica; of its last crash': ['PLACE', 'CRASH'].map(
     name => `conclave/cli/agents/output-memory MAX_${name}_BYTES`,

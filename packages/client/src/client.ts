@@ -1,4 +1,4 @@
-import { checkOptions, UsageError, type Endpoint, type OptionNames } from '@conclave/core'
+import { checkOptions, orAborted, UsageError, type Endpoint, type OptionNames } from '@conclave/core'
 import type { Acl, Stat } from '@conclave/protocol'
 import { Chroot } from './chroot.ts'
 import { checkedTarget } from './session/connect-setting.ts'
@@ -84,13 +84,11 @@ export class ZooKeeper extends Operations {
     await new Promise<void>((resolve, reject) => {
       const finish = (error?: Error): void => {
         for (const off of offs) off()
-        timer.cancel()
+        timer?.cancel()
         stopTelling()
         signal?.removeEventListener('abort', onAbort)
         if (error === undefined) return resolve()
-        // A failed attach leaves the session open, because its owner may still use it.
-        const ending = this.#options.session === undefined ? this.close() : this.detach()
-        void ending.then(() => reject(error))
+        void this.#giveUp().then(() => reject(error))
       }
       const onAbort = (): void => finish(new AbortedError({ operation: 'connect', cause: signal?.reason }))
       const offs = [
@@ -105,13 +103,25 @@ export class ZooKeeper extends Operations {
         }),
       ]
       const stopTelling = tellOfWait(this.#options, () => this.#session.machine.lastFailure)
-      const timer = platform.clock.setTimer(establishTimeoutMs, () =>
-        finish(this.#session.unreachable(this.#session.machine.lastFailure)),
-      )
+      const timer =
+        establishTimeoutMs === Infinity
+          ? undefined
+          : platform.clock.setTimer(establishTimeoutMs, () =>
+              finish(this.#session.unreachable(this.#session.machine.lastFailure)),
+            )
       signal?.addEventListener('abort', onAbort, { once: true })
       this.#session.start()
     })
-    await this.#session.authenticated()
+    await orAborted(this.#session.authenticated(), signal).catch(async (error: unknown) => {
+      if (signal?.aborted !== true) throw error
+      await this.#giveUp()
+      throw new AbortedError({ operation: 'connect', cause: signal.reason })
+    })
+  }
+
+  /** A failed attach leaves the session open, because its owner may still use it. */
+  #giveUp(): Promise<unknown> {
+    return this.#options.session === undefined ? this.close() : this.detach()
   }
 
   #closeOnSignal(ownShutdown: true | (() => unknown)): void {

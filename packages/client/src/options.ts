@@ -31,7 +31,7 @@ export interface ConnectOptions {
   readonly connectTimeoutMs?: number | undefined
   /**
    * How long `connect` tries all servers before it rejects, in milliseconds. Default the session timeout. With a hub, the
-   * default is `outage=` of the URL, or 150,000.
+   * default is `outage=` of the URL, or 150,000. With `Infinity`, it waits until a server answers or `signal` aborts.
    */
   readonly establishTimeoutMs?: number | undefined
   /**
@@ -168,7 +168,7 @@ export function resolveOptions(options: ConnectOptions, target?: ConnectTarget):
   }
   for (const name of DURATIONS) {
     const value = resolved[name]
-    if (value === undefined) continue
+    if (value === undefined || (name === 'establishTimeoutMs' && value === Infinity)) continue
     if (!(value > 0 && value <= MAX_DURATION_MS)) {
       throw new UsageError(`${name} must be a number of milliseconds above 0, it is ${value}`)
     }

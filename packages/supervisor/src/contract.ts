@@ -3,7 +3,14 @@
 import type { AgentNode } from './agent-events.ts'
 import type { FleetReleases } from './machines/mixed-releases.ts'
 import type { RestartOrder } from './machines/release-machine.ts'
-import type { CopyInfo, FurtherNode, ProgramHealth, RestartAnswer, RolloutInfo } from './machines/status.ts'
+import type {
+  CommittedRelease,
+  CopyInfo,
+  FurtherNode,
+  ProgramHealth,
+  RestartAnswer,
+  RolloutInfo,
+} from './machines/status.ts'
 import type { LeftSessions } from './process/replica-sessions.ts'
 
 /** What should run on this host. Each plan replaces the previous one. @internal */
@@ -15,8 +22,10 @@ export interface HostPlan {
   readonly isStopped?: boolean | undefined
   /** The readiness of the program's other hosts. See the event `fleet` of `SupervisorMachine`. */
   readonly elsewhere?: { readonly isReadyElsewhere: boolean; readonly isNeeded: boolean } | undefined
-  /** Without this, the first plan starts the files on disk. */
+  /** Without this and `resumes`, the first plan starts the files on disk. */
   readonly releases?: PlannedReleases | undefined
+  /** From a snapshot of an earlier run. A first plan continues with that release. */
+  readonly resumes?: CommittedRelease | undefined
 }
 
 /** What the program's other hosts run. @internal */
@@ -45,6 +54,8 @@ export interface SupervisorSnapshot {
   readonly furtherNodes: readonly FurtherNode[]
   readonly health: ProgramHealth
   readonly rollout: RolloutInfo | undefined
+  /** Absent before the first plan. */
+  readonly committed: CommittedRelease | undefined
   /** The program has worked, and no replica has ever joined the cluster. */
   readonly onlyServes: boolean
   /** A replica is ready without being a node. */

@@ -1,7 +1,13 @@
 // Derives what users see from the state of each replica. The public and stored states are older than `ReplicaState`, and
 // releases up to 0.7.0 drop a replica with an unknown state. So `trial` and `unready` appear as `up` with a further field.
 
-import type { CopyInfo, FurtherNode, ProgramHealth, RolloutInfo } from './machines/status.ts'
+import type {
+  CommittedRelease,
+  CopyInfo,
+  FurtherNode,
+  ProgramHealth,
+  RolloutInfo,
+} from './machines/status.ts'
 import type { AgentNode } from './agent-events.ts'
 import type { ReplicaView } from './machines/replica-machine.ts'
 import { sizeOf, type Place } from './machines/replica-table.ts'
@@ -39,6 +45,10 @@ export class StatusReader {
 
   get rollout(): RolloutInfo | undefined {
     return this.#supervisor.releases.progress
+  }
+
+  get committed(): CommittedRelease | undefined {
+    return this.#supervisor.releases.committed
   }
 
   nameOf({ reports: { member }, place, state }: ReplicaView): string {

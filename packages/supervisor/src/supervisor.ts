@@ -113,6 +113,7 @@ export class Supervisor {
       furtherNodes: views.furtherNodes(),
       health: { ...health, problem: (needsPort && portProblem) || health.problem, ...this.#usage.total },
       rollout: views.rollout,
+      committed: views.committed,
       onlyServes: views.onlyServes,
       hasReadyService: table.ready.some(({ reports }) => reports.member === undefined),
     }
@@ -135,7 +136,11 @@ export class Supervisor {
     await this.#stablePort?.close()
   }
 
-  #chooseRelease({ releases }: HostPlan): void {
+  #chooseRelease({ releases, resumes }: HostPlan): void {
+    if (resumes !== undefined) {
+      const { release, settledId } = resumes
+      return this.#replicas.step({ type: 'started', release: this.#files.resume(release), settledId })
+    }
     const first = this.#files.first(releases?.last)
     const { comparesFolders } = this.#files
     const restartId = releases?.restartIdOf({ folder: first.info.folder, comparesFolders })

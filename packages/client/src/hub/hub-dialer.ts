@@ -278,8 +278,13 @@ export function hubOf({ platform }: { readonly platform: Pick<Platform, 'network
   return platform.network instanceof HubDialer ? platform.network : undefined
 }
 
-function errorOf({ code, message }: HubRefusal): Error {
+/** Whether a hub has said that the secret will never work again. @internal */
+export function isRevocation(error: unknown): boolean {
+  return (error as { cause?: Partial<HubRefusal> } | undefined)?.cause?.isRevoked === true
+}
+
+function errorOf({ code, message, isRevoked }: HubRefusal): Error {
   if (code !== 'AUTH_FAILED') return new ConclaveError(message, { code })
-  const cause = Object.assign(new Error(message), { code: REFUSED_BY_HUB })
+  const cause = Object.assign(new Error(message), { code: REFUSED_BY_HUB, isRevoked })
   return Object.assign(new AuthFailedError({ cause }), { message })
 }

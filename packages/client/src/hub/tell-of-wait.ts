@@ -10,13 +10,17 @@ export function tellOfWait(options: ResolvedOptions, lastFailure: () => Error | 
   const { platform, logger, establishTimeoutMs, waitForRestart } = options
   const hub = hubOf(options)
   if (hub === undefined || !waitForRestart) return () => {}
+  const limit =
+    establishTimeoutMs === Infinity
+      ? 'until it answers'
+      : `for up to ${establishTimeoutMs / 1_000} s, in case it restarts`
   const look = (): void => {
     const failure = lastFailure()
     if (failure === undefined) timer = platform.clock.setTimer(PATIENCE_MS, look)
     else
       warnAloud(
         logger,
-        `the hub at ${formatEndpoint(hub.endpoint)} cannot be reached (${failure.message}); waiting for up to ${establishTimeoutMs / 1_000} s, in case it restarts`,
+        `the hub at ${formatEndpoint(hub.endpoint)} cannot be reached (${failure.message}); waiting ${limit}`,
       )
   }
   let timer: Timer = platform.clock.setTimer(PATIENCE_MS, look)

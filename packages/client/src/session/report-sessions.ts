@@ -20,6 +20,8 @@ export function reportSessions(session: Session, target: ConnectTarget, options:
   if (agentVariable(AGENT_LINK_VARIABLE) === undefined) return
   // This also opens the link before there is a session.
   reportToAgent({ type: 'mayBlock', forMs: options.maxStallMs ?? 0 })
+  if (options.session === undefined)
+    reportToAgent({ type: 'connecting', isPatient: options.establishTimeoutMs === Infinity })
   const { pid, incarnation } = ownIdentity()
   const process = { pidScope: pidScope() ?? '', pid, start: incarnation }
   const hasRealNetwork = (options.platform?.network ?? nodePlatform.network) === nodePlatform.network

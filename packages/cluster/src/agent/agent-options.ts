@@ -48,6 +48,11 @@ export interface AgentSettings extends Omit<ClusterOptions, 'shedLoad'> {
    * good release. A restart takes the release on disk, and every host rolls back unless all hosts pass. Default `false`.
    */
   readonly rollback?: boolean | undefined
+  /**
+   * Saves each plan of a `command` on this host. If a later start reaches no server within 10 s, the agent runs that plan and keeps
+   * connecting. The plan may be stale: it misses each stop, drain and deployment since this host was last connected. Default `false`.
+   */
+  readonly startOffline?: boolean | undefined
   /** The range from which each replica gets a free port. Default: any free port. */
   readonly ports?: readonly [first: number, last: number] | undefined
   /**
@@ -86,6 +91,7 @@ const OPTIONS: OptionNames<AgentOptions & CommandAgentOptions> = {
   health: true,
   failOpen: true,
   rollback: true,
+  startOffline: true,
   recipes: true,
   tapOutput: true,
   ports: true,
@@ -130,6 +136,10 @@ export function checkAgentOptions(options: Partial<AgentOptions & CommandAgentOp
     throw new UsageError(
       'rollback needs `command`, because the path of a `program` does not follow a release',
     )
+  if (typeof (options.startOffline ?? false) !== 'boolean')
+    throw new UsageError('startOffline must be true or false')
+  if (options.startOffline === true && command === undefined)
+    throw new UsageError("startOffline needs `command`, such as ['node', 'app.js'], instead of `program`")
   if (health !== undefined && typeof health !== 'function')
     throw new UsageError('health must be a function that returns the checks of a replica')
   if (ports !== undefined && !(ports[0] >= 1 && ports[0] <= ports[1] && ports[1] <= 65_535))

@@ -4,17 +4,19 @@
 import { setMaxListeners } from 'node:events'
 import { availableParallelism, hostname } from 'node:os'
 import { inspect } from 'node:util'
-import { checkedTarget, hubOf, ZooKeeper } from '@conclave/client'
+import { checkedTarget, hubOf, isRevocation, ZooKeeper } from '@conclave/client'
 import {
   adaptLogger,
   checkOptions,
   ClosedError,
+  deferred,
   Lifecycle,
   messageOf,
   nodePlatform,
   orAborted,
   UsageError,
   uuid,
+  warnAloud,
   withFields,
   type Logger,
   type Platform,
@@ -39,12 +41,15 @@ import { restartFailed, trialOf, type AgentRestartOptions } from '../operations/
 import { checkAgentOptions, type AgentOptions, type CommandAgentOptions } from './agent-options.ts'
 import { endSessions } from './end-sessions.ts'
 import { checkHubCluster } from './hub-cluster-check.ts'
+import { joinOrResume } from './offline-start.ts'
+import { PlanFile } from './plan-file.ts'
 import { Planner } from './planner.ts'
 import { Restarts } from './restarts.ts'
 
 /**
  * Starts an agent, which keeps `nodes` replicas of `command` or `program` alive on this host. It closes the sessions of each replica
- * that dies, so that the others need not wait for the session timeout. Resolves when the agent is registered in the cluster.
+ * that dies, so that the others need not wait for the session timeout. Resolves when the agent is registered in the cluster,
+ * or when it has started offline.
  */
 export async function startAgent(options: AgentOptions | CommandAgentOptions): Promise<Agent> {
   const agent = new Agent(options)
@@ -67,6 +72,11 @@ export class Agent {
   readonly #layout: ClusterLayout
   readonly #supervisor: Supervisor
   readonly #planner: Planner
+  /** Set with `startOffline`. */
+  readonly #planFile: PlanFile | undefined
+  readonly #warnAloud: (message: string) => void
+  readonly #registered = deferred()
+  readonly #revoked = deferred<Error>()
   readonly #lifecycle = new Lifecycle('the agent')
   /** Aborts when `close` begins. */
   readonly #closing = new AbortController()
@@ -90,6 +100,10 @@ export class Agent {
     const logger = adaptLogger(options.logger)
     warnOfUnusedByAgent(options, logger)
     this.#logger = withFields(logger, { agent: this.id })
+    this.#warnAloud = message => warnAloud(logger, message)
+    if (options.startOffline && isCommand(options)) this.#planFile = new PlanFile(options, this.#warnAloud)
+    // Nobody has to await the registration.
+    this.#registered.promise.catch(() => {})
     this.#layout = new ClusterLayout(options.cluster ?? 'default')
     // Allow any number of listeners, because the agent ends the sessions of many replicas at once.
     setMaxListeners(0, this.#closed.signal)
@@ -116,38 +130,86 @@ export class Agent {
       agentId: this.id,
       program: options.name,
       isCommand: isCommand(options),
+      clock: this.#platform.clock,
       logger: this.#logger,
       isRestartRequested: () => this.#restarts?.isRequested !== false,
       onPlan: plan => this.#follow(plan),
     })
   }
 
-  /** Starts the replicas, and resolves when the agent is registered. */
+  /** Starts the replicas. Resolves when the agent is registered, or when it has started offline. */
   async start(signal?: AbortSignal): Promise<void> {
     this.#lifecycle.start()
-    if (this.#options.nodes === undefined)
+    const { nodes, listen, recipes } = this.#options
+    if (nodes === undefined)
       throw new UsageError(
         'an agent needs the option `nodes`: how many replicas it keeps alive, such as nodes: 1',
       )
-    const { name } = this.#options
-    await this.#supervisor.open()
-    this.scale(this.#options.nodes)
-    const connecting = ZooKeeper.connect(this.#options.connect, {
+    // The caller's signal ends only this call, because an agent that has started offline must keep connecting.
+    const caller = new AbortController()
+    const abort = (): void => caller.abort(signal?.reason)
+    const own = AbortSignal.any([caller.signal, this.#closing.signal])
+    if (signal?.aborted) abort()
+    signal?.addEventListener('abort', abort)
+    try {
+      const opening = this.#supervisor.open()
+      // Otherwise there is nothing to wait for, and the replicas of a module start within this call.
+      if ((listen ?? recipes) !== undefined) await orAborted(opening, own)
+      this.scale(nodes)
+      await (this.#planFile === undefined ? this.#join(own) : this.#joinOrResume(this.#planFile, own))
+      await orAborted(this.#supervisor.spawned(), own)
+    } catch (error) {
+      throw this.#closing.signal.reason ?? error
+    } finally {
+      signal?.removeEventListener('abort', abort)
+    }
+  }
+
+  /** Resolves at the first plan, live or saved. */
+  #joinOrResume(file: PlanFile, signal: AbortSignal): Promise<void> {
+    return new Promise((resolve, reject) => {
+      joinOrResume({
+        saved: file.read(),
+        join: () =>
+          this.#join(signal).catch(async (error: unknown) => {
+            if (!signal.aborted) await this.#leave()
+            throw error
+          }),
+        resume: saved => {
+          this.#planner.resume(saved)
+          resolve()
+        },
+        warn: this.#warnAloud,
+        platform: this.#platform,
+        signal,
+      }).then(resolve, (error: Error) => {
+        if (isRevocation(error)) this.#onRevoked(error)
+        reject(error)
+      })
+    })
+  }
+
+  /** Opens the session, registers the agent, and follows the cluster from then on. */
+  async #join(signal: AbortSignal): Promise<void> {
+    const { connect, name, outageMs, startOffline } = this.#options
+    const connecting = ZooKeeper.connect(connect, {
       ...sessionOptions(this.#options),
-      establishTimeoutMs: this.#options.outageMs,
+      establishTimeoutMs: startOffline ? Infinity : outageMs,
       // Without a logger, the client's warnings go to the process.
       logger: this.#options.logger && this.#logger,
       signal,
     })
     const zk = await this.#unlessClosed(connecting)
     this.#zk = zk
-    const tellConnection = (): void => {
+    const onState = (): void => {
       const hasServers = zk.state === 'connected'
+      const revocation = hubOf(zk)?.revocation
       if (hasServers) this.#ownAddress = reachableAddress(zk).catch(() => zk.localAddress)
       this.#supervisor.setConnected(hasServers)
+      if (startOffline && revocation !== undefined) this.#onRevoked(revocation)
     }
-    zk.on('state', tellConnection)
-    tellConnection()
+    zk.on('state', onState)
+    onState()
     await orAborted(this.#register(zk), signal)
     if (isCommand(this.#options) || name !== undefined) await orAborted(this.#planner.followFleet(zk), signal)
     else
@@ -165,7 +227,24 @@ export class Agent {
       onChange: () => this.#planner.replan(),
     })
     this.#restarts.serve().catch(this.#warn('the agent cannot take requests to restart'))
-    await this.#supervisor.spawned()
+    this.#registered.resolve()
+  }
+
+  /** The agent's znode disappears with the session. */
+  async #leave(): Promise<void> {
+    this.#registration = undefined
+    await this.#zk?.close()
+    await this.#planner.close()
+  }
+
+  #onRevoked(error: Error): void {
+    if (this.#closing.signal.aborted) return
+    this.#planFile!.remove()
+    this.#warnAloud(
+      'the hub has revoked the secret, so the agent deletes its saved plan and stops its replicas',
+    )
+    this.#closing.abort(error)
+    void this.close().then(() => this.#revoked.resolve(error))
   }
 
   async #unlessClosed<Resource extends { close(): Promise<void> }>(
@@ -209,6 +288,21 @@ export class Agent {
     // This follows the plan, so that no record shows a started program with the share of a stopped one.
     this.#isStopped = plan.isStopped === true
     this.#onChange()
+  }
+
+  /** Whether the agent runs its saved plan, because it has not reached a server since its start. See `startOffline`. */
+  get isOffline(): boolean {
+    return this.#planner.isOffline
+  }
+
+  /** Resolves when the agent is registered, which after an offline start is later than `start`. Rejects if it closes first. */
+  get registered(): Promise<void> {
+    return this.#registered.promise
+  }
+
+  /** With `startOffline`, the agent closes itself when the hub revokes its secret. This then resolves with the hub's error. */
+  get revoked(): Promise<Error> {
+    return this.#revoked.promise
   }
 
   /** Whether an operator has stopped the program on all hosts, with `conclave stop`. */
@@ -279,11 +373,10 @@ export class Agent {
   close(): Promise<void> {
     return this.#lifecycle.close(async () => {
       this.#closing.abort(new ClosedError('the agent'))
+      this.#registered.reject(this.#closing.signal.reason)
       await this.#supervisor.close()
       this.#closed.abort(new ClosedError('the agent'))
-      // The znode of the agent disappears with the session.
-      await this.#zk?.close()
-      await this.#planner.close()
+      await this.#leave()
     })
   }
 
@@ -305,13 +398,24 @@ export class Agent {
   #onChange(): void {
     if (this.#registration === undefined) return
     const snapshot = this.#supervisor.snapshot()
-    if (snapshot.hasReadyService && !this.#planner.followsFleet)
+    this.#savePlan(snapshot)
+    if (snapshot.hasReadyService && !isCommand(this.#options) && !this.#planner.followsFleet)
       this.#planner.followFleet(this.#zk!).catch(this.#warn('the agent cannot follow the plan'))
     const record = this.#record(snapshot)
     if (record === this.#publishedRecord) return
     this.#publishedRecord = record
     // The registration reports refusals itself.
     this.#registration.setData(record).catch(() => {})
+  }
+
+  /** Call this before the agent's znode shows a change, so that a finished stop or drain outlasts a reboot. */
+  #savePlan({ committed }: SupervisorSnapshot): void {
+    const { assignment } = this.#planner
+    if (assignment === undefined || committed === undefined) return
+    const { aborted, reason } = this.#closing.signal
+    // The share of an agent that shuts down says nothing about its next start.
+    if (aborted && (isRevocation(reason) || !(assignment.isStopped || assignment.isDrained))) return
+    this.#planFile?.save({ ...assignment, ...committed })
   }
 
   #record({ nodes, copies, furtherNodes, onlyServes, rollout, health }: SupervisorSnapshot): string {

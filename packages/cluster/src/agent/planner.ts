@@ -1,6 +1,6 @@
 import { hostname } from 'node:os'
 import type { ZooKeeper } from '@conclave/client'
-import { messageOf, type Logger } from '@conclave/core'
+import { messageOf, type Clock, type Logger } from '@conclave/core'
 import { SharedValue } from '@conclave/recipes'
 import type { HostPlan, PlannedReleases } from '@conclave/supervisor'
 import { decodePlan, NO_PLAN } from '../base/znodes/fleet-records.ts'
@@ -14,12 +14,17 @@ import {
   type FleetState,
   type ListedAgent,
 } from '../operations/fleet/shares.ts'
+import { keepsSavedShare, type Assignment, type SavedPlan } from './saved-plan.ts'
+
+/** An agent that stays listed for this long is no dead predecessor, but a second agent on this host. */
+const PREDECESSOR_TIMEOUT_MS = 120_000
 
 export interface PlannerOptions {
   readonly layout: ClusterLayout
   readonly agentId: string
   readonly program: string | undefined
   readonly isCommand: boolean
+  readonly clock: Clock
   readonly logger: Logger
   /** Whether a caller may be restarting any program of the cluster. */
   readonly isRestartRequested: () => boolean
@@ -36,6 +41,8 @@ export class Planner {
   #view: FleetView | undefined
   /** The latest state that has listed this agent. */
   #fleet: { readonly self: ListedAgent; readonly state: FleetState } | undefined
+  /** Set by an offline start. */
+  #resumed: SavedPlan | undefined
   #hasOldLeader = false
 
   constructor(options: PlannerOptions) {
@@ -55,9 +62,27 @@ export class Planner {
     return this.#view !== undefined
   }
 
+  get isOffline(): boolean {
+    return this.#resumed !== undefined && this.#fleet === undefined
+  }
+
+  /** `undefined` before the first live plan. */
+  get assignment(): Assignment | undefined {
+    if (this.#fleet === undefined) return undefined
+    const { self, state } = this.#fleet
+    const { target, drained } = state.settings
+    return {
+      agentId: self.agentId,
+      share: this.#share ?? null,
+      target: target && { min: target.min, max: target.max },
+      isDrained: drained.includes(self.host),
+      isStopped: state.restarts?.isStopped === true,
+    }
+  }
+
   /** A command must not run on a drained host. Nodes get no work there, so they start at once. */
   get #hasPlan(): boolean {
-    return !this.#options.isCommand || this.#fleet !== undefined
+    return !this.#options.isCommand || (this.#fleet ?? this.#resumed) !== undefined
   }
 
   scale(size: number): void {
@@ -65,6 +90,14 @@ export class Planner {
     this.#ownSize = size
     if (fleet !== undefined && isSpared(fleet.self, fleet.state.settings.target))
       this.#share = shareOf(fleet.self, size, fleet.state)
+    this.replan()
+  }
+
+  /** Runs a saved plan until the first live plan. */
+  resume(saved: SavedPlan): void {
+    if (this.#fleet !== undefined) return
+    this.#resumed = saved
+    this.#share = saved.share ?? undefined
     this.replan()
   }
 
@@ -93,7 +126,8 @@ export class Planner {
   replan(): void {
     const { isCommand, onPlan } = this.#options
     if (!this.#hasPlan) return
-    if (this.#fleet === undefined) return onPlan({ count: this.size })
+    if (this.#fleet === undefined)
+      return onPlan({ count: this.size, isStopped: this.#resumed?.isStopped, resumes: this.#resumed })
     const { self, state } = this.#fleet
     onPlan({
       count: this.size,
@@ -114,8 +148,21 @@ export class Planner {
     const self = state.agents.find(({ agentId }) => agentId === this.#options.agentId)
     if (self === undefined) return
     this.#share = shareOf(self, this.size, state, this.#ownSize)
+    if (this.isOffline)
+      this.#options.clock.setTimer(PREDECESSOR_TIMEOUT_MS, () => this.#forgetSavedPlan(), { unref: true })
     this.#fleet = { self, state }
+    if (
+      this.#share !== undefined &&
+      this.#resumed !== undefined &&
+      keepsSavedShare(this.#resumed, this.assignment!, state)
+    )
+      this.#share = Math.max(this.#share, this.#resumed.share ?? 0)
     this.replan()
+  }
+
+  #forgetSavedPlan(): void {
+    this.#resumed = undefined
+    this.#onState(this.#fleet!.state)
   }
 
   #releasesOf({ agents, restarts = { hosts: [] } }: FleetState): PlannedReleases {

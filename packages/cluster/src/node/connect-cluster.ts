@@ -19,6 +19,11 @@ import { loadAndStartNode } from './join-cluster.ts'
 /** The options of `connectCluster`. */
 export interface ConnectClusterOptions extends ClusterOptions, ShutdownOptions {
   /**
+   * How long the first connection may take, in milliseconds. Later calls still wait only for `outageMs`. Pass `Infinity` in a server
+   * that listens first, and then connects. Default: `outageMs` with a hub, and otherwise the session timeout.
+   */
+  readonly establishTimeoutMs?: number | undefined
+  /**
    * Whether this process can lead without a worker, so that queues can be read and changed while no worker runs. Other processes
    * must reach its port, which an object can choose. A hub needs none of this. Default: with `embedded:`, the process leads
    * briefly when it has a request and no node runs; otherwise `false`.
@@ -30,28 +35,31 @@ export interface ConnectClusterOptions extends ClusterOptions, ShutdownOptions {
 export async function connectCluster<Tasks = AnyTaskModule>(
   options: ConnectClusterOptions,
 ): Promise<ClusterConnection<Tasks>> {
-  const resolved = resolveConnection(options, ['lead', ...SHUTDOWN_OPTIONS])
+  const resolved = resolveConnection(options, ['lead', 'establishTimeoutMs', ...SHUTDOWN_OPTIONS])
   const { lead, drainTimeoutMs } = options
   if (isRecord(lead)) checkOptions('lead', lead, { host: true, advertisedHost: true, port: true })
   else if (lead !== undefined && typeof lead !== 'boolean')
     throw new UsageError('lead must be true, false or an object such as { port: 7000 }')
   checkShutdownOptions(options)
   warnOfUnused(options, resolved)
-  const cluster = await open<Tasks>({ ...resolved, session: { ...resolved.session, drainTimeoutMs } }, lead)
+  const cluster = await open<Tasks>(
+    { ...resolved, session: { ...resolved.session, drainTimeoutMs } },
+    options,
+  )
   BaseCluster.ownSession(cluster, options)
   return cluster
 }
 
 async function open<Tasks>(
   resolved: ResolvedConnection,
-  lead: ConnectClusterOptions['lead'],
+  { lead, establishTimeoutMs }: ConnectClusterOptions,
 ): Promise<BaseCluster<Tasks> & ClusterConnection<Tasks>> {
   if (isHubUrl(resolved.connect)) {
-    const hub = await HubConnection.open(resolved)
+    const hub = await HubConnection.open(resolved, establishTimeoutMs)
     return new HubCluster<Tasks>(hub, new HandlerWorkers(resolved, node => loadAndStartNode(node, hub)), () =>
       hub.close(),
     )
   }
   // The application of a hub starts faster without the stored formats.
-  return (await import('./connect-to-servers.ts')).connectToServers<Tasks>(resolved, lead)
+  return (await import('./connect-to-servers.ts')).connectToServers<Tasks>(resolved, lead, establishTimeoutMs)
 }

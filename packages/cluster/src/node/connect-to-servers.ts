@@ -12,8 +12,9 @@ import { SpareLeader } from './spare-leader.ts'
 export async function connectToServers<Tasks>(
   resolved: ResolvedConnection,
   lead?: boolean | NodeSettings,
+  establishTimeoutMs?: number,
 ): Promise<ConnectedCluster<Tasks>> {
-  const zk = await ZooKeeper.connect(resolved.connect, resolved.session)
+  const zk = await ZooKeeper.connect(resolved.connect, { establishTimeoutMs, ...resolved.session })
   const workers = new HandlerWorkers(resolved, loadAndStartNode)
   // Only the servers of `embedded:` have a `storeFolder`. All their processes share a machine, so each can reach this one.
   const spare =

@@ -160,7 +160,7 @@ export async function connectCluster<Tasks = cluster.AnyTaskModule>(
 
 /**
  * Starts an agent, which keeps `nodes` replicas of `command` or `program` alive on this host. Resolves when the agent is
- * registered in the cluster. `connect` may be `embedded:DIR`, and defaults to `CONCLAVE_CONNECT`, or else to the project's
+ * registered in the cluster, or has started offline. `connect` may be `embedded:DIR`, and defaults to `CONCLAVE_CONNECT`, or else to the project's
  * embedded server.
  *
  * @example

@@ -1,6 +1,8 @@
 // When is a replica up? Health checks say it best. Without them, the agent learns from the program: a replacement must get as far as
 // the replicas before it did. That tells a web server that hangs from a script that never listens.
 
+import type { ReportsView } from './replica-reports.ts'
+
 /** How far a replica has got. `announced`: it has joined the cluster, or has registered as a service. */
 export const Stage = { runs: 0, connected: 1, listens: 2, announced: 3 } as const
 export type Stage = (typeof Stage)[keyof typeof Stage]
@@ -25,6 +27,20 @@ export function whyNotUp({ stage, expected, isJoining, hasSettled, health }: Sta
     return health.isHealthy ? undefined : `a check fails: ${health.problem ?? 'no answer'}`
   if (stage < expected) return `it has not ${MISSING[expected]}, as other replicas did`
   return stage >= Stage.listens || hasSettled ? undefined : 'it has only just started'
+}
+
+type SessionFacts = Pick<ReportsView, 'session' | 'isPatient'>
+
+/**
+ * Whether a new release still has to open a session. A server that listens first passes its check without one. Other programs
+ * may connect only at their first request, so they owe a session only once they have asked for it.
+ */
+export function owesSession(next: SessionFacts, others: readonly SessionFacts[]): boolean {
+  if (next.session === 'opened') return false
+  const isAsking = next.session === 'connecting'
+  return (
+    next.isPatient || others.some(({ session, isPatient }) => session === 'opened' && (isPatient || isAsking))
+  )
 }
 
 /** The stage that all replicas have reached. In some programs, only the leader listens. */

@@ -2,7 +2,7 @@
 // release they run, waits for the commit of the whole fleet, and rolls back without that commit.
 
 import { assert, type Machine } from '@conclave/core'
-import { describeRelease, type RolloutInfo } from './status.ts'
+import { describeRelease, type CommittedRelease, type RolloutInfo } from './status.ts'
 import { haveSameRecipe, type Release } from './release.ts'
 import { MixedReleases, type FleetReleases } from './mixed-releases.ts'
 import type { ReplicaView } from './replica-machine.ts'
@@ -104,6 +104,10 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
   /** The release for the healer's next launch. `undefined`: the files on disk. */
   get pinned(): Release | undefined {
     return this.#isPinned ? this.good : undefined
+  }
+
+  get committed(): CommittedRelease | undefined {
+    return this.good && { release: this.good.info, settledId: this.#settledId }
   }
 
   /** Names the files on disk, which a replica has just been started from. */

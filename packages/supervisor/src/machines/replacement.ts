@@ -4,7 +4,7 @@
 import type { ShardsReport } from '@conclave/core'
 import { LeaderTrial, type HandOverEffect, type RelieveEffect } from './leader-trial.ts'
 import type { Release } from './release.ts'
-import { Stage } from './readiness.ts'
+import { owesSession, Stage } from './readiness.ts'
 import type { ReplicaView } from './replica-machine.ts'
 import type { LaunchOptions, TableView } from './replica-table.ts'
 import { ShardTrial } from './shard-trial.ts'
@@ -72,6 +72,8 @@ export class Replacement {
   #neededReadiness = false
   /** Without an overlap, the shards that the old replica served before it stopped. */
   #servedShards: readonly ShardsReport[] = []
+  /** An outage that begins during the trial must not excuse a release that never connects. */
+  #hadServers = false
 
   constructor(table: TableView, old: ReplicaView, plan: ReplacementPlan) {
     this.#table = table
@@ -101,6 +103,7 @@ export class Replacement {
   advance(nowMs: number): readonly ReplacementEffect[] | undefined {
     const phase = this.#phase
     this.wakeAtMs = undefined
+    this.#hadServers ||= this.#table.hasServers
     switch (phase.name) {
       case 'new':
         this.#phase = { name: 'probing' }
@@ -245,6 +248,9 @@ export class Replacement {
     const needsReadiness = next.isInstalled ? this.#neededReadiness : this.#needsReadiness()
     const doubt = next.doubt(needsReadiness ? [] : ['instance'])
     if (doubt !== undefined) return doubt
+    const others = [this.#old, ...this.#table.wanted].map(({ reports }) => reports)
+    if (this.#plan.cause === 'restart' && this.#hadServers && owesSession(next.reports, others))
+      return 'it has not connected to the cluster, although its agent has'
     if (next.reports.instances.some(({ state }) => state === 'waiting'))
       return 'it is not listed in the registry'
     if (this.#plan.cause === 'memory' && next.isWithinMemoryLimit !== true) return 'its memory is unknown'

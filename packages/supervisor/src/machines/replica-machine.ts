@@ -388,14 +388,20 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
     return this.#context.sendsReady() || this.#ageMs < timeoutMs
   }
 
+  /** Without servers, no replica can register or join. It is then up when it listens, if its program is made for that. */
+  get #servesOffline(): boolean {
+    const isAllowed = this.reports.isPatient || this.#context.settings.startOffline === true
+    return isAllowed && !this.#context.hasServers() && this.endpoint !== undefined
+  }
+
   #whyNotUp(): string | undefined {
     if (this.#isMute) return 'it listens, but does not answer HEAD /'
     if (this.#lacksEndpoint) return `it does not listen on port ${this.process!.port}, which it got in PORT`
     if (this.#owesSignal) return "it has not sent 'ready', which wait_ready asks for"
     return whyNotUp({
       stage: this.stage,
-      expected: this.#context.expectedStage(),
-      isJoining: this.reports.hasJoiner && this.reports.member === undefined,
+      expected: this.#servesOffline ? Stage.runs : this.#context.expectedStage(),
+      isJoining: this.reports.hasJoiner && this.reports.member === undefined && !this.#servesOffline,
       hasSettled: this.#hasSettled || this.hasSignalled,
       health: this.#health,
     })

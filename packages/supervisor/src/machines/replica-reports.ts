@@ -29,6 +29,10 @@ export class ReplicaReports {
   member: Extract<ReplicaReport, { type: 'role' }> | undefined
   /** A replica has a node for each connection that works, in any of its processes. */
   nodeIds: readonly string[] = []
+  /** How far the replica has ever got with a session. */
+  session: 'none' | 'connecting' | 'opened' = 'none'
+  /** Whether it has connected without a timeout. Such a program serves before it has a session. */
+  isPatient = false
   /** Why the node fails its own checks. */
   nodeProblem: string | undefined
   /** Set once the `lead` of a service has rejected. */
@@ -75,6 +79,13 @@ export class ReplicaReports {
   add(report: ReplicaReport, sender: Sender): void {
     const speaks = this.speaksForReplica(sender)
     switch (report.type) {
+      case 'connecting':
+        if (this.session === 'none') this.session = 'connecting'
+        this.isPatient ||= report.isPatient
+        return
+      case 'opened':
+        this.session = 'opened'
+        return
       case 'joining':
         if (speaks) this.#joiner = sender
         return

@@ -9,6 +9,8 @@ export interface SupervisorSettings {
   readonly failOpen: boolean
   /** See `AgentSettings.rollback`. */
   readonly rollback: boolean
+  /** See `AgentSettings.startOffline`. */
+  readonly startOffline?: boolean | undefined
   /** How many replicas can have a port at the same time. */
   readonly maxReplicas: number
   readonly graceMs?: number | undefined

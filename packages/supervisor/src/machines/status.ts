@@ -78,6 +78,13 @@ export interface FullRestart {
   readonly folder?: string | undefined
 }
 
+/** The release that a host has last committed. @internal */
+export interface CommittedRelease {
+  readonly release: ReleaseInfo
+  /** The latest full restart that needs no catching up. */
+  readonly settledId?: string | undefined
+}
+
 /** A host's result of a restart. @internal */
 export interface RestartAnswer {
   /** The id of the request. */

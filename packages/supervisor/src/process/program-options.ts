@@ -13,6 +13,7 @@ export type ProgramOptions = (NodeProgram | NodeCommand) & {
   readonly health?: ((replica: CheckedReplica) => HealthOptions | Promise<HealthOptions>) | undefined
   readonly failOpen?: boolean | undefined
   readonly rollback?: boolean | undefined
+  readonly startOffline?: boolean | undefined
   readonly ports?: readonly [first: number, last: number] | undefined
   readonly overlap?: boolean | undefined
   readonly maxMemoryBytes?: number | undefined

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { existsSync, lstatSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { existsSync, lstatSync, readFileSync } from 'node:fs'
 import { basename, dirname, join, sep } from 'node:path'
 import {
   isRecord,
@@ -7,14 +7,14 @@ import {
   movePath,
   parseJson,
   realPathOf,
-  userDataFolder,
   WorkingFolder,
   type Logger,
 } from '@conclave/core'
-import type { FullRestart } from '../machines/status.ts'
+import type { FullRestart, ReleaseInfo } from '../machines/status.ts'
 import type { ProgramOptions } from './program-options.ts'
 import type { Recipe, Release } from '../machines/release.ts'
 import { isCommand } from './node-process.ts'
+import { stateFolder, writeStateFile } from './state-file.ts'
 
 const MAX_REJECTED = 20
 
@@ -33,7 +33,7 @@ export class ReleaseFiles {
   readonly #memoryFile: string | undefined
   /** The latest recipe that could be read. */
   #recipe: Recipe
-  /** The recipe in the folder of the last good release, if the agent starts while a rejected release is on disk. */
+  /** The recipe in the folder of the last good release, if the agent starts while another release is on disk. */
   #goodRecipe: Recipe | undefined
 
   constructor(options: ProgramOptions, cluster: string, logger: Logger) {
@@ -44,7 +44,7 @@ export class ReleaseFiles {
     this.folder = new WorkingFolder(this.#recipe.folder)
     this.#hasLink = this.folder.path !== realPathOf(this.folder.path)
     const key = createHash('sha256').update([cluster, name, this.folder.path].join('\n')).digest('hex')
-    if (rollback) this.#memoryFile = join(userDataFolder(), '.agents', `${key.slice(0, 16)}.json`)
+    if (rollback) this.#memoryFile = join(stateFolder(), `${key.slice(0, 16)}.json`)
   }
 
   /** How to run the files on disk. */
@@ -89,11 +89,11 @@ export class ReleaseFiles {
     return { release, warnings: [...warnings, ...this.#unpinnedWords(release)] }
   }
 
-  /** Call this before `first`. It reads the recipe of the last good release, in case that release must run. */
+  /** Call this before `first` or `resume`. It reads the recipe of the last good release, in case that release must run. */
   async prepare(): Promise<void> {
     const { path } = this.onDisk()
     const { good = path, rejected } = this.#recall()
-    if (!rejected.includes(path)) return
+    if (good === path || !(rejected.includes(path) || this.#options.startOffline === true)) return
     const [from, to] = withoutCommonEnd(path, good)
     const relocate = (file: string): string => movePath(file, from, to)
     this.#goodRecipe = await this.#options.recipes?.read({ relocate, warn: () => {} }).catch(() => undefined)
@@ -125,6 +125,20 @@ export class ReleaseFiles {
     return onDisk
   }
 
+  /** Chooses the release for a start without servers. Nobody can say whether the fleet has accepted a new folder, so a pinned release stays. */
+  resume(committed: ReleaseInfo): Release {
+    const onDisk = this.onDisk()
+    const { good = onDisk.path } = this.#recall()
+    const hasMoved = good !== onDisk.path && existsSync(good)
+    if (hasMoved)
+      this.#logger.log('warn', 'the agent starts the last good release instead of the release on disk', {
+        good,
+        onDisk: onDisk.path,
+      })
+    const release = hasMoved ? this.#releaseAt(good, this.#goodRecipe ?? this.#recipe) : onDisk
+    return release.info.folder === committed.folder ? { ...release, info: committed } : release
+  }
+
   /** A file that cannot be written only costs the memory, so it stops nothing. */
   remember(good: Release, rejected?: Release): void {
     const file = this.#memoryFile
@@ -133,10 +147,7 @@ export class ReleaseFiles {
     paths.delete(good.path)
     const memory: Memory = { good: good.path, rejected: [...paths].slice(-MAX_REJECTED) }
     try {
-      mkdirSync(dirname(file), { recursive: true, mode: 0o700 })
-      const temporary = `${file}.${process.pid}`
-      writeFileSync(temporary, JSON.stringify({ format: 1, ...memory }), { mode: 0o600, flush: true })
-      renameSync(temporary, file)
+      writeStateFile(file, JSON.stringify({ format: 1, ...memory }))
     } catch (error) {
       this.#logger.log(
         'warn',

@@ -2,7 +2,7 @@ import type { AgentVerdict, ReplicaReport } from '@conclave/core'
 import { StatusReader } from '../../src/status-reader.ts'
 import type { Release } from '../../src/machines/release.ts'
 import type { ReplicaEvent } from '../../src/machines/replica-events.ts'
-import type { ReplicaMachine } from '../../src/machines/replica-machine.ts'
+import type { ReplicaView } from '../../src/machines/replica-machine.ts'
 import type { SupervisorSettings } from '../../src/machines/settings.ts'
 import {
   SupervisorMachine,
@@ -26,7 +26,7 @@ export class Script {
   routes: readonly number[] = []
   readonly listening = new Set<number>()
   readonly verdicts = new Map<number, AgentVerdict>()
-  readonly replicas = new Map<number, ReplicaMachine>()
+  readonly replicas = new Map<number, ReplicaView>()
   readonly effects: SupervisorEffect[] = []
   readonly #hasCheck: boolean
   #log: string[] = []
@@ -192,7 +192,7 @@ export class Script {
     return undefined
   }
 
-  #spawn({ id, release }: ReplicaMachine): void {
+  #spawn({ id, release }: ReplicaView): void {
     if (release === undefined) this.step({ type: 'located', id, onDisk: this.disk as Release })
     const check = this.#hasCheck ? { intervalMs: 5_000, maxFailures: 3 } : undefined
     this.tell(id, { type: 'spawned', pid: id, port: id, check })

@@ -118,7 +118,7 @@ function isCopy(value: unknown): value is CopyInfo {
   )
 }
 
-function isRelease(value: unknown): value is ReleaseInfo {
+export function isRelease(value: unknown): value is ReleaseInfo {
   if (!isRecord(value)) return false
   const { folder, restartId = '', isCanary = false } = value
   return isText(folder) && isText(restartId) && typeof isCanary === 'boolean'

@@ -34,15 +34,23 @@ export class HubConnection {
     })
   }
 
-  static async open(options: ResolvedConnection): Promise<HubConnection> {
+  static async open(options: ResolvedConnection, establishTimeoutMs?: number): Promise<HubConnection> {
     const { connect, session, outageMs, platform, signal } = options
-    const zk = await ZooKeeper.connect(connect, { ...session, establishTimeoutMs: outageMs })
+    const startMs = platform.clock.nowMs()
+    const zk = await ZooKeeper.connect(connect, {
+      ...session,
+      establishTimeoutMs: establishTimeoutMs ?? outageMs,
+    })
     const hub = new HubConnection(zk, options)
     const taken = deferred<void>()
     hub.seat.events.on('taken', taken.resolve)
     hub.seat.events.on('refused', taken.reject)
     try {
-      const limits = { signal, timeoutMs: hub.requests.outageMs }
+      const leftMs =
+        establishTimeoutMs === undefined
+          ? hub.requests.outageMs
+          : Math.max(1, Math.ceil(establishTimeoutMs - (platform.clock.nowMs() - startMs)))
+      const limits = { signal, timeoutMs: leftMs === Infinity ? undefined : leftMs }
       await limited(platform.clock, 'connecting to the hub', limits, limit => orAborted(taken.promise, limit))
       return hub
     } catch (error) {

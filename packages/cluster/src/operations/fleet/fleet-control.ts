@@ -32,7 +32,7 @@ export function programToScale(options: ScaleOptions | undefined): string | unde
 }
 
 /** A sanity limit: a larger node count is probably a typo. */
-const MAX_NODES = 10_000
+export const MAX_NODES = 10_000
 
 /** Throws `UsageError`. */
 export function limitsOfTarget(target: number | FleetTarget | null): FleetTarget | null {

@@ -102,6 +102,7 @@ export interface LocalAgentOptions
       | 'healing'
       | 'failOpen'
       | 'rollback'
+      | 'startOffline'
       | 'recipes'
       | 'tapOutput'
       | 'openStablePort'
@@ -280,6 +281,7 @@ export async function createLocalAgent(options: LocalAgentOptions): Promise<Loca
     healing: options.healing,
     failOpen: options.failOpen,
     rollback: options.rollback,
+    startOffline: options.startOffline,
     recipes: options.recipes,
     tapOutput: options.tapOutput,
     openStablePort: options.openStablePort,

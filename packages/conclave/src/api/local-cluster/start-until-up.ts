@@ -15,8 +15,8 @@ export async function startUntilUp(
 ): Promise<void> {
   const up = deferred()
   const failedStarts = new Map<number, number>()
-  // The cluster may want no copy on this host.
-  const acceptIdle = (): void => void (agent.size === 0 && up.resolve())
+  // The cluster may want no copy on this host. Offline, a program may fail only because it needs the servers.
+  const acceptIdle = (): void => void ((agent.size === 0 || agent.isOffline) && up.resolve())
   const offs = [
     agent.on('node', ({ state }) => state === 'up' && up.resolve()),
     agent.on('unusable', ({ message }) => up.reject(new UsageError(message))),

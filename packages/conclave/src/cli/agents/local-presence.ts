@@ -8,11 +8,12 @@ import {
   listenSealed,
   messageOf,
   nodeClock,
+  orAborted,
   realPathOf,
   type SealedPeer,
   type SealedPort,
 } from '@conclave/core'
-import { interrupt } from '../interrupt.ts'
+import { interrupt, interruptSignal } from '../interrupt.ts'
 import { warn } from '../terminal/output.ts'
 import { describeEntry, readEntries, writeEntry, type AgentEntry } from './agent-entries.ts'
 import { ask, type ControlAnswer, type ControlRequest } from './control-client.ts'
@@ -117,7 +118,8 @@ export class LocalPresence implements AsyncDisposable {
     for (const { rival, name } of rivalsOf(entry, readEntries())) {
       // If two agents start together and see each other, the older waits for the younger to give way.
       const request = { type: rival.id < entry.id ? 'hello' : 'claimed' } as const
-      if (!(await ask(rival, request).catch(() => true))) continue
+      const isThere = ask(rival, request).catch(() => true)
+      if (!(await orAborted(isThere, interruptSignal()))) continue
       const fact = `${name} already runs on this host, under the agent of ${describeEntry(rival)}`
       if (isExclusive)
         throw new ConclaveError(

@@ -50,6 +50,9 @@ async function evaluate(name: string, request: Evaluation, { cwd, env }: Surroun
     stdio: ['ignore', 2, 2, 'ipc'],
     ...{ windowsHide: true },
   })
+  // An interrupted command does not wait for the result.
+  const kill = (): void => void child.kill('SIGKILL')
+  process.once('exit', kill)
   let timer: { cancel(): void } | undefined
   const result = await new Promise<Evaluated>(resolve => {
     timer = nodeClock.setTimer(EVALUATION_TIMEOUT_MS, () =>
@@ -68,7 +71,8 @@ async function evaluate(name: string, request: Evaluation, { cwd, env }: Surroun
       .send(request)
   })
   timer!.cancel()
-  child.kill('SIGKILL')
+  process.off('exit', kill)
+  kill()
   if ('failure' in result) {
     const line = /^:(\d+)/.exec(result.stack?.split(request.path)[1] ?? '')?.[1]
     const place = line === undefined ? '' : ` (line ${line})`

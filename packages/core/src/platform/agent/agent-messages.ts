@@ -61,6 +61,8 @@ export interface ShardsReport {
 export type ReplicaReport =
   /** The agent closes this session when the process dies. The node sends this message again for each new session. */
   | { readonly type: 'session'; readonly sessionId: string; readonly sessionPassword: string }
+  /** A client begins to open a session. `isPatient`: it waits without a timeout, so the program expects to start during outages. */
+  | { readonly type: 'connecting'; readonly isPatient: boolean }
   | SessionReport
   /** The session has ended, or belongs to another process now. */
   | { readonly type: 'released'; readonly sessionId: string }

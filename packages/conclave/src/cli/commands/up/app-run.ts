@@ -45,7 +45,7 @@ export class AppRun {
     context: UpContext,
   ): Promise<AppRun> {
     const { name, settings, recipe } = app
-    const { cluster, clientConfig, sessionTimeout } = context.options
+    const { cluster, clientConfig, sessionTimeout, startOffline } = context.options
     const { logger } = { ...nodeLogger(), ...verboseLogger(context.command) }
     const own = recipe.variables[CONNECT_VARIABLE]
     const local = await createLocalAgent({
@@ -55,6 +55,7 @@ export class AppRun {
       tasks: [],
       command: recipe.command,
       recipes,
+      startOffline,
       tapOutput: presence.tapOf(name),
       openStablePort: portOpener(problem => (run.#portProblem = problem)),
       // An app may have a secret of its own for the hub.
@@ -73,7 +74,7 @@ export class AppRun {
     return this.#portProblem === undefined && this.local.agent.nodes().some(({ state }) => state === 'up')
   }
 
-  /** Resolves when the agent is registered. */
+  /** Resolves when the agent is registered, or has started offline. */
   async start(): Promise<void> {
     const { name, recipe, settings } = this.app
     const { agent } = this.local

@@ -1,5 +1,5 @@
 import { basename } from 'node:path'
-import { UsageError, WorkingFolder } from '@conclave/core'
+import { orAborted, UsageError, WorkingFolder } from '@conclave/core'
 import { Command, Option } from 'commander'
 import { Caller, detach } from '../../agents/detach.ts'
 import { TOKEN_VARIABLE } from '../../connecting/dashboard-access.ts'
@@ -71,6 +71,10 @@ export function upCommand(): Command {
       '--rollback',
       "pin the program's folder and variables, and roll a failed restart back on every host",
     )
+    .option(
+      '--start-offline',
+      'if no server answers within 10s of the start, run the last known plan and keep connecting',
+    )
     .addOption(dashboardTrustOption())
     .option('--no-overlap', 'during a restart, always stop a replica before starting its replacement')
     .option(
@@ -133,7 +137,10 @@ async function up(words: readonly string[], options: UpOptions, command: Command
     flags: command.options,
   }
   // Another process evaluates the file while this one loads the agent.
-  const [ecosystem, { upFile }] = await Promise.all([readEcosystem(source), import('./up-file.ts')])
+  const [ecosystem, { upFile }] = await Promise.all([
+    orAborted(readEcosystem(source), signal),
+    import('./up-file.ts'),
+  ])
   await upFile(ecosystem, source, context)
 }
 
@@ -159,6 +166,8 @@ function checkUse(program: readonly string[], options: UpOptions, command: Comma
   if (program.length > 0) checkProgramUse(program, command)
   else if (options.failOpen ?? options.rollback)
     throw new UsageError('--fail-open and --rollback need a program, after --')
+  else if (options.startOffline)
+    throw new UsageError('--start-offline needs an ecosystem file, or a program after --')
   if ((options.env ?? options.only) !== undefined)
     throw new UsageError('--env and --only need an ecosystem file; for a file of variables, use --env-file')
   stablePortOf(options, program.length > 0)

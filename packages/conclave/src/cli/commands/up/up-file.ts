@@ -18,6 +18,7 @@ import { connectionOf } from '../../input/connection-options.ts'
 import { aborted } from '../../interrupt.ts'
 import { sayAt, warn } from '../../terminal/output.ts'
 import { AppRun } from './app-run.ts'
+import { Observer } from './observer.ts'
 import { probesOf, probesOfAll } from './probes.ts'
 import { connectOf } from './up-options.ts'
 import { observeCluster, tellHowToLook, type UpContext } from './up-program.ts'
@@ -77,23 +78,30 @@ export async function upFile(
   }
   await connecting
   const { local } = runs[0]!
-  await using cluster = await observeCluster(local, context)
-  context.probes.current = probesOfAll(
-    runs.map(run => probesOf(run.local.agent, cluster.zk, run.app.settings.startTimeout)),
-  )
-  for (const { name, settings } of apps)
-    void warnOfTarget(cluster, { name, nodes: settings.nodes }, `${name}'s instances:`)
-  const failures = await orAborted(outcomes, signal).catch(() => undefined)
+  const agents = runs.map(run => run.local.agent)
+  // Offline, an app may fail only because it needs the servers.
+  const mayGiveUp = !agents.some(({ isOffline }) => isOffline)
+  await using observer = new Observer(agents, signal, async keep => {
+    const cluster = await observeCluster(local, context)
+    keep(cluster)
+    context.probes.current = probesOfAll(
+      runs.map(run => probesOf(run.local.agent, cluster.zk, run.app.settings.startTimeout)),
+    )
+    for (const { name, settings } of apps)
+      void warnOfTarget(cluster, { name, nodes: settings.nodes }, `${name}'s instances:`)
+  })
+  await observer.settled
+  const failures = await Promise.race([orAborted(outcomes, signal).catch(() => undefined), observer.failed])
   if (failures === undefined) return
   const summary = failures.flatMap(failure => failure?.reason ?? [])
   for (const [index, { name }] of apps.entries())
     if (failures[index] !== undefined) caller?.showOutput(presence.failureOf(name))
-  if (failures.every(failure => failure?.isSlow === false) && !runs.some(run => run.works))
+  if (mayGiveUp && failures.every(failure => failure?.isSlow === false) && !runs.some(run => run.works))
     throw new ConclaveError(summary.join('; '), { code: 'NODES_DO_NOT_START' })
   for (const sentence of summary) sayAt('error', `conclave: ${sentence}; the agent keeps trying`)
   tellHowToLook(local, context)
   onStarted?.(summary.length === 0)
-  await aborted(signal)
+  await Promise.race([aborted(signal), observer.failed])
 }
 
 /** The apps of a file may name their servers in `env`. The agent must then use the same servers. Throws `UsageError`. */

@@ -10,6 +10,7 @@ export interface UpOptions extends ConnectionValues, NodeValues, ProgramValues {
   readonly dataDir?: string
   readonly nodes: number
   readonly watch?: boolean
+  readonly startOffline?: true
   readonly detach?: true
   readonly systemd?: true
   readonly env?: string

@@ -24,6 +24,7 @@ import { verboseLogger } from '../../input/options.ts'
 import { parseTaskModules } from '../../input/task-modules.ts'
 import { aborted } from '../../interrupt.ts'
 import { hex, say, sayAt, warn } from '../../terminal/output.ts'
+import { Observer } from './observer.ts'
 import { probesOf, type ProbeSlot } from './probes.ts'
 import { agentOptionsOf } from '../../input/program-values.ts'
 import { NODE_WORDING, PROGRAM_WORDING, tellIfIdle, tellOfReplicas } from './tell-of-replicas.ts'
@@ -47,7 +48,7 @@ export interface UpContext {
 /** Runs one program, or without one the nodes of task modules, until the signal aborts. */
 export async function upProgram(program: readonly string[], context: UpContext): Promise<void> {
   const { options, command, caller, onStarted, signal } = context
-  const { name, dataDir, listen, maxMemory, failOpen, rollback } = options
+  const { name, dataDir, listen, maxMemory, failOpen, rollback, startOffline } = options
   const hasProgram = program.length > 0
   const connect = connectOf(options, command)
   const servers = dataDir === undefined ? connectionOf(options) : { connect: `embedded:${dataDir}` }
@@ -81,7 +82,7 @@ export async function upProgram(program: readonly string[], context: UpContext):
     sessionTimeoutMs: options.sessionTimeout,
     maxTaskHeapMb: options.maxTaskHeap,
     // These features report through the agent's log. `tellOfReplicas` covers the rest.
-    ...((name ?? listen ?? maxMemory ?? failOpen ?? rollback) !== undefined && nodeLogger()),
+    ...((name ?? listen ?? maxMemory ?? failOpen ?? rollback ?? startOffline) !== undefined && nodeLogger()),
     ...verboseLogger(command),
   })
   const { agent } = local
@@ -107,18 +108,24 @@ export async function upProgram(program: readonly string[], context: UpContext):
   tellOfReplicas(agent, hasProgram ? PROGRAM_WORDING : NODE_WORDING, signal)
   tellIfIdle(agent, name)
   if (listen !== undefined) say(`The program is at http://${formatEndpoint(listen)}`)
-  await using cluster = await observeCluster(local, context)
-  context.probes.current = probesOf(agent, cluster.zk, options.startTimeout)
-  void tellOfLeaders(cluster, signal)
-  void warnOfTarget(cluster, options)
-  tellHowToLook(local, context)
-  await using _dashboard = await serveDashboard(cluster, local, hasProgram, context)
+  await using observer = new Observer([agent], signal, async keep => {
+    const cluster = await observeCluster(local, context)
+    keep(cluster)
+    context.probes.current = probesOf(agent, cluster.zk, options.startTimeout)
+    void tellOfLeaders(cluster, signal)
+    void warnOfTarget(cluster, options)
+    tellHowToLook(local, context)
+    keep(await serveDashboard(cluster, local, hasProgram, context))
+  })
+  await observer.settled
   void readiness?.then(outcome =>
     outcome === undefined ? onStarted!(true) : outcome.isSlow || giveUp(outcome.reason),
   )
-  if (sources !== undefined) await watchSources(agent, sources, signal)
-  else if (options.watch === true) await watchTasks(agent, { modules: tasks, running }, signal)
-  else await aborted(signal)
+  const run = (): Promise<void> => {
+    if (sources !== undefined) return watchSources(agent, sources, signal)
+    return options.watch === true ? watchTasks(agent, { modules: tasks, running }, signal) : aborted(signal)
+  }
+  await Promise.race([run(), observer.failed])
 }
 
 /** Opens the connection through which `up` follows its cluster. */
@@ -129,6 +136,7 @@ export async function observeCluster(
   const cluster = await connectCluster({
     ...connectionOf(options),
     waitForRestart: true,
+    establishTimeoutMs: Infinity,
     connect,
     lead: false,
     cluster: options.cluster,
