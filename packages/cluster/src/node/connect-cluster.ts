@@ -1,5 +1,5 @@
 import { isHubUrl } from '@conclave/client'
-import { checkOptions, isRecord, UsageError } from '@conclave/core'
+import { checkOptions, isRecord, reportToAgent, UsageError } from '@conclave/core'
 import { BaseCluster } from '../connect/base-cluster.ts'
 import type { ClusterConnection } from '../connect/cluster-connection.ts'
 import {
@@ -42,10 +42,14 @@ export async function connectCluster<Tasks = AnyTaskModule>(
     throw new UsageError('lead must be true, false or an object such as { port: 7000 }')
   checkShutdownOptions(options)
   warnOfUnused(options, resolved)
+  const tellAgent = (isWaiting: boolean): void => {
+    if (options.establishTimeoutMs === Infinity) reportToAgent({ type: 'awaitsCluster', isWaiting })
+  }
+  tellAgent(true)
   const cluster = await open<Tasks>(
     { ...resolved, session: { ...resolved.session, drainTimeoutMs } },
     options,
-  )
+  ).finally(() => tellAgent(false))
   BaseCluster.ownSession(cluster, options)
   return cluster
 }

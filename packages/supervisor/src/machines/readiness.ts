@@ -29,6 +29,8 @@ export function whyNotUp({ stage, expected, isJoining, hasSettled, health }: Sta
   return stage >= Stage.listens || hasSettled ? undefined : 'it has only just started'
 }
 
+export const NOT_CONNECTED = 'it has not connected to the cluster, although its agent has'
+
 type SessionFacts = Pick<ReportsView, 'session' | 'isPatient'>
 
 /**

@@ -4,7 +4,7 @@
 import type { ShardsReport } from '@conclave/core'
 import { LeaderTrial, type HandOverEffect, type RelieveEffect } from './leader-trial.ts'
 import type { Release } from './release.ts'
-import { owesSession, Stage } from './readiness.ts'
+import { NOT_CONNECTED, owesSession, Stage } from './readiness.ts'
 import type { ReplicaView } from './replica-machine.ts'
 import type { LaunchOptions, TableView } from './replica-table.ts'
 import { ShardTrial } from './shard-trial.ts'
@@ -250,7 +250,7 @@ export class Replacement {
     if (doubt !== undefined) return doubt
     const others = [this.#old, ...this.#table.wanted].map(({ reports }) => reports)
     if (this.#plan.cause === 'restart' && this.#hadServers && owesSession(next.reports, others))
-      return 'it has not connected to the cluster, although its agent has'
+      return NOT_CONNECTED
     if (next.reports.instances.some(({ state }) => state === 'waiting'))
       return 'it is not listed in the registry'
     if (this.#plan.cause === 'memory' && next.isWithinMemoryLimit !== true) return 'its memory is unknown'

@@ -11,7 +11,7 @@ import {
 } from '@conclave/core'
 import { endingAfter, type Ending, type NodeExit } from './ending.ts'
 import { FreezeWatch } from './freeze-watch.ts'
-import { Stage, whyNotUp, type StartTimeout } from './readiness.ts'
+import { NOT_CONNECTED, Stage, whyNotUp, type StartTimeout } from './readiness.ts'
 import type { Release } from './release.ts'
 import type { ReplicaEffect, ReplicaEvent } from './replica-events.ts'
 import { CHANNEL, ReplicaReports, type ReportsView, type Sender } from './replica-reports.ts'
@@ -398,6 +398,7 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
     if (this.#isMute) return 'it listens, but does not answer HEAD /'
     if (this.#lacksEndpoint) return `it does not listen on port ${this.process!.port}, which it got in PORT`
     if (this.#owesSignal) return "it has not sent 'ready', which wait_ready asks for"
+    if (this.reports.awaitsCluster && this.#context.hasServers()) return NOT_CONNECTED
     return whyNotUp({
       stage: this.stage,
       expected: this.#servesOffline ? Stage.runs : this.#context.expectedStage(),

@@ -33,6 +33,8 @@ export class ReplicaReports {
   session: 'none' | 'connecting' | 'opened' = 'none'
   /** Whether it has connected without a timeout. Such a program serves before it has a session. */
   isPatient = false
+  /** Whether such a program still waits for `connectCluster`, and so answers 503 on the routes that need the cluster. */
+  awaitsCluster = false
   /** Why the node fails its own checks. */
   nodeProblem: string | undefined
   /** Set once the `lead` of a service has rejected. */
@@ -82,6 +84,9 @@ export class ReplicaReports {
       case 'connecting':
         if (this.session === 'none') this.session = 'connecting'
         this.isPatient ||= report.isPatient
+        return
+      case 'awaitsCluster':
+        this.awaitsCluster = report.isWaiting
         return
       case 'opened':
         this.session = 'opened'

@@ -64,3 +64,21 @@ test.each<[Deed[], Deed[], 'always' | 'at first' | 'never', boolean]>([
     ])
   },
 )
+
+test.each(['it connects', 'its agent loses the servers'])(
+  'listen first - a new replica gets no requests until %s',
+  event => {
+    const script = Script.with(1)
+    script.step({ type: 'connection', hasServers: true })
+    script.scale(2)
+    script.report(2, { type: 'awaitsCluster', isWaiting: true })
+    script.bringUp(2)
+    script.report(2, REPORTS.opens)
+    script.wait(5_000)
+    expect(script.routes).toEqual([1])
+    if (event === 'it connects') script.report(2, { type: 'awaitsCluster', isWaiting: false })
+    else script.step({ type: 'connection', hasServers: false })
+    script.wait(1_000)
+    expect(script.routes).toEqual([1, 2])
+  },
+)

@@ -63,6 +63,8 @@ export type ReplicaReport =
   | { readonly type: 'session'; readonly sessionId: string; readonly sessionPassword: string }
   /** A client begins to open a session. `isPatient`: it waits without a timeout, so the program expects to start during outages. */
   | { readonly type: 'connecting'; readonly isPatient: boolean }
+  /** A `connectCluster` without a timeout has begun or settled. It takes longer than its first session. */
+  | { readonly type: 'awaitsCluster'; readonly isWaiting: boolean }
   | SessionReport
   /** The session has ended, or belongs to another process now. */
   | { readonly type: 'released'; readonly sessionId: string }
