@@ -1,5 +1,12 @@
 import { types } from 'node:util'
-import { messageOf } from '@conclave/core'
+import { codeOf, messageOf } from '@conclave/core'
+
+const UNREACHABLE_CODES: ReadonlySet<string | undefined> = new Set([
+  'UND_ERR_CONNECT_TIMEOUT',
+  'ETIMEDOUT',
+  'EHOSTUNREACH',
+  'ENETUNREACH',
+])
 
 /** Whether no byte was sent, because there was no connection. `fetch` reports the reason as the cause. */
 export function isFailureToConnect(error: unknown): boolean {
@@ -9,6 +16,11 @@ export function isFailureToConnect(error: unknown): boolean {
     const { syscall, code } = each as NodeJS.ErrnoException
     return syscall === 'connect' || syscall === 'getaddrinfo' || code === 'UND_ERR_CONNECT_TIMEOUT'
   })
+}
+
+/** Whether nothing has answered the attempt to connect. A refusal is different, because a draining server still finishes its requests. */
+export function isUnreachable(error: unknown): boolean {
+  return isFailureToConnect(error) && UNREACHABLE_CODES.has(codeOf(causeOf(error)))
 }
 
 /** The Fetch standard blocks the ports of some other protocols, such as 6000. This error has no code. */

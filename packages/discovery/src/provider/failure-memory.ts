@@ -10,6 +10,8 @@ interface Entry {
   readonly isOnTrial: boolean
   /** The last failure brought no response. The next such failure may take long, so a quiet second proves nothing. */
   readonly isUnresponsive: boolean
+  /** When an attempt to connect has last gone unanswered. */
+  readonly unreachableAtMs?: number
 }
 
 /**
@@ -64,7 +66,23 @@ export class FailureMemory {
     if (this.#isAvoided(entry, nowMs) && entry?.isOnTrial === false) return
     const failures = (entry?.failures ?? 0) + 1
     const pauseMs = Math.min(MAX_PAUSE_MS, FIRST_PAUSE_MS * 2 ** (failures - 1))
-    this.#entries.set(id, { failures, avoidedUntilMs: nowMs + pauseMs, isOnTrial: false, isUnresponsive })
+    this.#entries.set(id, {
+      ...entry,
+      failures,
+      avoidedUntilMs: nowMs + pauseMs,
+      isOnTrial: false,
+      isUnresponsive,
+    })
+  }
+
+  /** Call this after `failed`, if nothing has answered the attempt to connect. */
+  foundUnreachable(id: string, nowMs: number): void {
+    this.#entries.set(id, { ...this.#entries.get(id)!, unreachableAtMs: nowMs })
+  }
+
+  /** Whether the instance was found unreachable after this time, and has had no success since. */
+  isUnreachableSince(id: string, sinceMs: number): boolean {
+    return (this.#entries.get(id)?.unreachableAtMs ?? -Infinity) > sinceMs
   }
 
   #isAvoided(entry: Entry | undefined, nowMs: number): boolean {

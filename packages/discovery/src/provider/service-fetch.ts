@@ -23,7 +23,12 @@ export interface RequestContext {
   /** See `FailureMemory.holdTrial`. */
   readonly holdTrial: (instance: ServiceInstance) => (() => void) | undefined
   /** Like `reportFailure`, for an attempt without a response. */
-  readonly reportUnresponsive: (instance: ServiceInstance) => void
+  readonly reportUnresponsive: (instance: ServiceInstance, error: unknown) => void
+  /**
+   * The returned function tells whether another request has found the instance unreachable meanwhile. Without a hub, nothing else
+   * shows that an open connection leads to a dead machine.
+   */
+  readonly watchUnreachable: (instance: ServiceInstance) => () => boolean
 }
 
 /** One instance's part of `Service.fetchAll`: a response with any status, or the reason why there is none. */
@@ -40,7 +45,7 @@ const TRIAL_CONNECT_TIMEOUT_MS = 1_500
 
 /** Sends a request to an instance. After a failure, retries on other instances as long as a retry is safe. */
 export async function fetchFromService(
-  { serviceName, provider, isLost, holdTrial, reportUnresponsive }: RequestContext,
+  { serviceName, provider, isLost, holdTrial, reportUnresponsive, watchUnreachable }: RequestContext,
   request: ServiceRequest,
 ): Promise<Response> {
   const tried = new Set<string>()
@@ -53,10 +58,12 @@ export async function fetchFromService(
     if (instance === undefined) break
     tried.add(instance.id)
     attempt?.response?.body?.cancel().catch(() => {})
+    const isUnreachable = watchUnreachable(instance)
+    const shouldMove = (): boolean => (isLost(instance) || isUnreachable()) && hasAlternative()
     const endTrial = holdTrial(instance)
     const connectTimeoutMs = endTrial !== undefined && hasAlternative() ? TRIAL_CONNECT_TIMEOUT_MS : undefined
     try {
-      attempt = await request.send(instance, () => isLost(instance) && hasAlternative(), connectTimeoutMs)
+      attempt = await request.send(instance, shouldMove, connectTimeoutMs)
     } finally {
       endTrial?.()
     }
@@ -66,7 +73,7 @@ export async function fetchFromService(
       return response
     }
     if (response !== undefined) provider.reportFailure(instance)
-    else if (fault !== 'response') reportUnresponsive(instance)
+    else if (fault !== 'response') reportUnresponsive(instance, attempt.error)
     request.signal?.throwIfAborted()
   } while (request.mayRepeat)
   if (attempt === undefined) throw new ServiceUnavailableError(`no instance of ${serviceName} is up`)
@@ -84,7 +91,7 @@ export function fetchFromAll(
     instances.map(async (instance): Promise<InstanceResponse> => {
       const attempt = await request.send(instance, () => isLost(instance))
       if (attempt.response !== undefined) return { instance, response: attempt.response }
-      if (attempt.fault !== 'response') reportUnresponsive(instance)
+      if (attempt.fault !== 'response') reportUnresponsive(instance, attempt.error)
       const what = `the instance ${instance.id} of ${serviceName}`
       return { instance, error: failureOf(what, attempt, attempt.wasSent) }
     }),

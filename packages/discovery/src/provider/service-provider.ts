@@ -10,6 +10,7 @@ import { lend, type CachedZnode, type NodeCache, type WaitOptions } from '@concl
 import { originalInstances, ServiceCache, type ServiceCacheOptions } from '../cache/service-cache.ts'
 import { decodeDepartures } from '../departures.ts'
 import { borrowedCache, type InstanceList } from '../deprecated.ts'
+import { isUnreachable } from '../fetch-failure.ts'
 import type { ServiceInstance } from '../service-instance.ts'
 import { FailureMemory } from './failure-memory.ts'
 import { LossGuard } from './loss-guard.ts'
@@ -190,7 +191,14 @@ export class ServiceProvider {
       serviceName: provider.#serviceName,
       provider,
       holdTrial: ({ id }) => provider.#failures.holdTrial(id, provider.#nowMs()),
-      reportUnresponsive: ({ id }) => provider.#failures.failed(id, provider.#nowMs(), true),
+      reportUnresponsive: ({ id }, error) => {
+        provider.#failures.failed(id, provider.#nowMs(), true)
+        if (isUnreachable(error)) provider.#failures.foundUnreachable(id, provider.#nowMs())
+      },
+      watchUnreachable: ({ id }) => {
+        const sinceMs = provider.#nowMs()
+        return () => provider.#failures.isUnreachableSince(id, sinceMs)
+      },
       isLost: instance =>
         !provider.#guard.hasDeparted(instance) && !provider.#known.some(({ id }) => id === instance.id),
     })

@@ -1,5 +1,5 @@
 import { getEventListeners } from 'node:events'
-import { createServer, type RequestListener, type Server } from 'node:http'
+import { createServer, type RequestListener, type Server, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
@@ -203,6 +203,30 @@ describe('fetch', () => {
     await eventually(() => attempts === 1)
     await simulated.clock.advance(1_500)
     expect(await (await trial).text()).toBe('b')
+  })
+
+  test.each([
+    ['EHOSTUNREACH', 'b'],
+    ['ECONNREFUSED', 'a'],
+  ])('an open request - after another request gets %s, %s answers it', async (code, expected) => {
+    const responses: ServerResponse[] = []
+    await serve('a', (_, response) => responses.push(response))
+    await serve('b')
+    let attempts = 0
+    const cause = Object.assign(new Error(code), { code, syscall: 'connect' })
+    provider = registry.provider('web', {
+      strategy: firstById,
+      fetch: (...request) =>
+        ++attempts === 2 ? Promise.reject(new TypeError('fetch failed', { cause })) : fetch(...request),
+    })
+    await provider.start()
+    const open = provider.fetch('/')
+    await eventually(() => responses.length === 1)
+    await simulated.clock.advance(1)
+    await provider.fetch('/')
+    await simulated.clock.advance(500)
+    responses[0]!.end('a')
+    expect(await (await open).text()).toBe(expected)
   })
 
   test('an instance that fails - another one gets only requests that are idempotent', async () => {
