@@ -6,6 +6,7 @@ import { CHECK_INTERVAL_MS } from '../support/supervisor/process.ts'
 import { World, type Restart, type WorldOptions } from '../support/supervisor/world.ts'
 
 const GUIDES = { failOpen: true, rollback: true }
+const OFFLINE = { ...GUIDES, startOffline: true }
 
 function open(options: WorldOptions = { settings: GUIDES }, seed = 1): World {
   const random = seededRandom(seed)
@@ -14,10 +15,16 @@ function open(options: WorldOptions = { settings: GUIDES }, seed = 1): World {
 
 const six = (folder: string): string[] => Array(6).fill(folder)
 
-test.each([GUIDES, {}, { failOpen: true }, { rollback: true }, { ...GUIDES, overlap: false }])(
-  'supervisor - keeps its invariants under random faults with %j',
-  { tags: ['ci'] },
-  settings => forEachSeed(random => runRandomly(new World(random, { settings })), 25),
+test.each([
+  GUIDES,
+  OFFLINE,
+  { startOffline: true },
+  {},
+  { failOpen: true },
+  { rollback: true },
+  { ...GUIDES, overlap: false },
+])('supervisor - keeps its invariants under random faults with %j', { tags: ['ci'] }, settings =>
+  forEachSeed(random => runRandomly(new World(random, { settings })), 25),
 )
 
 test('supervisor - a good release follows any faults', { tags: ['ci'] }, () =>
@@ -93,6 +100,19 @@ test.each<[string, WorldOptions, (world: World) => void, string]>([
       world.deploy('v2')
     },
     'invariant 6',
+  ],
+  [
+    'a drained host starts a replica offline',
+    {
+      settings: OFFLINE,
+      sabotage: event => (event.type === 'desired' ? { ...event, count: event.count || 1 } : event),
+    },
+    world => {
+      world.hosts[0]!.scale(0)
+      world.run(5_000)
+      world.hosts[0]!.reboot(60_000)
+    },
+    'invariant 7',
   ],
 ])('supervisor - the simulation notices if %s', (_, options, harm, message) => {
   const world = open(options)
@@ -170,6 +190,12 @@ test.each(Object.entries(DEPLOYMENTS))(
         world.settle()
         // A host that is away may hold the leader, or be the only one on which the release fails.
         if (fault === 'partition' || name.includes('last host')) continue
+        // A rollback runs once, so it ends with a problem if the crash hits its own new replica.
+        if (
+          fault === 'crash' &&
+          world.problems.some(text => /rollback to v1 has failed .* killed/.test(text))
+        )
+          continue
         const folder = restart.outcome === 'committed' ? world.hosts[0]!.link : 'v1'
         expect([fault, step, world.serving]).toEqual([fault, step, six(folder)])
         if (name.includes('is bad')) expect([fault, step, folder]).toEqual([fault, step, 'v1'])
@@ -233,4 +259,50 @@ test('outage - a leader that loses its database gets no traffic after two check 
   )
   world.run(60_000)
   expect([terms.length - count, world.serving]).toEqual([1, six('v1')])
+})
+
+test.each([OFFLINE, { startOffline: true }])(
+  'offline start - with %j, a rebooted host serves without the hub, whose return restarts nothing',
+  settings => {
+    const world = open({ settings })
+    watch(world, world.deploy('v2'))
+    world.loseHub(180_000)
+    world.hosts[0]!.reboot()
+    world.hosts[1]!.replicas[0]!.exit(null)
+    world.run(20_000)
+    expect(world.serving).toEqual(six('v2'))
+    const launches = world.hosts.map(host => host.launches)
+    world.run(260_000)
+    expect([world.hosts.map(host => host.launches), world.problems]).toEqual([launches, []])
+    expect(world.processes.every(({ isListed }) => isListed)).toBe(true)
+  },
+)
+
+test.each([
+  ['v2', 'v2'],
+  ['sick', 'v1'],
+])(
+  'offline start - a host that has missed the release %s serves the old one, and then runs %s',
+  (release, folder) => {
+    const world = open({ settings: OFFLINE })
+    const away = world.hosts[0]!
+    away.reboot(120_000)
+    world.deploy(release)
+    world.run(100_000)
+    expect(away.routed.map(process => process.folder)).toEqual(['v1', 'v1'])
+    world.run(100_000)
+    expect([world.serving, world.problems]).toEqual([six(folder), []])
+  },
+)
+
+test('offline start - a release that never connects fails on hosts that have started offline', () => {
+  const world = open({ settings: OFFLINE })
+  for (const host of world.hosts) host.reboot(60_000)
+  world.run(61_000)
+  const restart = world.deploy('lonely')
+  watch(world, restart)
+  expect([restart.failure, world.serving]).toEqual([
+    expect.stringContaining('it has not connected'),
+    six('v1'),
+  ])
 })

@@ -29,6 +29,7 @@ export const FAULTS = {
   },
   partition: (world: World) => choose(world.random, world.hosts).cutOff(lastingMs(world)),
   reboot: (world: World) => choose(world.random, world.hosts).reboot(),
+  rebootWithoutServer: (world: World) => choose(world.random, world.hosts).reboot(lastingMs(world)),
   loseCaller: (world: World) => world.loseCaller(),
   loseHub: (world: World) => world.loseHub(between(world.random, 1_000, 20_000)),
   scale: (world: World) => choose(world.random, world.hosts).scale(between(world.random, 0, 3)),

@@ -3,13 +3,15 @@ import { assert } from '@conclave/core'
 import type { NodeExit } from '../../../../supervisor/src/machines/ending.ts'
 import { StatusReader } from '../../../../supervisor/src/status-reader.ts'
 import type { Release } from '../../../../supervisor/src/machines/release.ts'
-import type { ReplicaMachine } from '../../../../supervisor/src/machines/replica-machine.ts'
+import type { ReplicaView } from '../../../../supervisor/src/machines/replica-machine.ts'
 import { sizeOf } from '../../../../supervisor/src/machines/replica-table.ts'
 import {
   SupervisorMachine,
   type SupervisorEffect,
   type SupervisorEvent,
 } from '../../../../supervisor/src/machines/supervisor-machine.ts'
+import { OFFLINE_DELAY_MS } from '../../../src/agent/offline-start.ts'
+import { decideOffline, type SavedPlan } from '../../../src/agent/saved-plan.ts'
 import { completeAgent } from '../../../src/base/members/agent-record.ts'
 import { isCommitted } from '../../../src/base/znodes/restart-record.ts'
 import { releasesOf, restartIdAtStart } from '../../../src/operations/fleet/releases.ts'
@@ -44,6 +46,8 @@ export class Host {
   #served: string | undefined
   #openRequest: string | undefined
   #memory: { good?: string; rejected: string[] } = { rejected: [] }
+  #saved: SavedPlan | undefined
+  #isOffline = false
   #hasStarted = false
   #hasChanged = true
   #seen: readonly unknown[] = []
@@ -92,7 +96,7 @@ export class Host {
 
   scale(count: number): void {
     this.#count = count
-    if (this.#hasStarted) this.step({ type: 'desired', count, vacant: [] })
+    if (this.#hasStarted && !this.#isOffline) this.step({ type: 'desired', count, vacant: [] })
   }
 
   cutOff(forMs: number, { keepsSession = false } = {}): void {
@@ -109,11 +113,35 @@ export class Host {
     })
   }
 
-  reboot(): void {
+  /** The host reaches no server for `offlineMs`. */
+  reboot(offlineMs = 3_000): void {
     this.#boot()
     for (const process of this.processes.values()) process.exit(null)
     this.#loseSession()
-    this.cutOff(3_000)
+    this.cutOff(offlineMs)
+    if (this.world.options.settings?.startOffline) this.#later(OFFLINE_DELAY_MS, () => this.#startOffline())
+  }
+
+  /** The rules of `joinOrResume` and `ReleaseFiles.resume`. */
+  #startOffline(): void {
+    const saved = this.#saved
+    if (this.#hasStarted || saved === undefined) return
+    const folder = this.world.options.settings?.rollback ? this.#memory.good! : this.link
+    const release = this.#releaseAt(
+      folder,
+      folder === saved.release.folder ? saved.release.restartId : undefined,
+    )
+    this.#hasStarted = this.#isOffline = true
+    this.step({ type: 'started', release, settledId: saved.settledId })
+    this.step({
+      type: 'desired',
+      count: decideOffline(saved).action === 'run' ? saved.share! : 0,
+      vacant: [],
+    })
+    assert(
+      this.supervisor.table.running.size === saved.share,
+      'invariant 7: an offline start runs the saved share',
+    )
   }
 
   describe(): ListedAgent {
@@ -161,6 +189,14 @@ export class Host {
     this.#seen = seen
     if (!this.#hasChanged) return
     this.#hasChanged = false
+    this.#saved = {
+      agentId: this.name,
+      share: this.#count,
+      target: null,
+      isDrained: this.#count === 0,
+      isStopped: false,
+      ...this.#views.committed!,
+    }
     const published = { agent: this.describe(), answer: this.#answer }
     if (JSON.stringify(published) === JSON.stringify(this.published)) return
     this.published = published
@@ -172,6 +208,10 @@ export class Host {
     const { request, record, turns } = this.world
     const others = peers.flatMap(releasesOf)
     if (!this.#hasStarted) this.#start(others)
+    if (this.#isOffline) {
+      this.#isOffline = false
+      this.scale(this.#count)
+    }
     if (this.#openRequest !== undefined && this.#openRequest !== request?.id)
       this.step({
         type: 'outcome',
@@ -221,7 +261,7 @@ export class Host {
       { float: random, bytes: length => new Uint8Array(length) },
     )
     this.#views = new StatusReader(this.supervisor, this.name)
-    this.#hasStarted = false
+    this.#hasStarted = this.#isOffline = false
     this.isPortOpen = true
     this.#ports = this.#seen = []
     this.#answer = this.#openRequest = this.#wakeAtMs = undefined
@@ -254,7 +294,7 @@ export class Host {
     if (effects.some(({ type }) => PROGRESS.has(type))) this.world.onProgress()
   }
 
-  #checkStop({ id }: ReplicaMachine, routedBefore: readonly SimulatedProcess[]): void {
+  #checkStop({ id }: ReplicaView, routedBefore: readonly SimulatedProcess[]): void {
     const { expectsFailOpen, hasDatabase, options } = this.world
     const process = this.processes.get(id)
     if (!expectsFailOpen || sizeOf(this.supervisor.desire!) === 0 || process === undefined) return
@@ -343,7 +383,7 @@ export class Host {
     }
   }
 
-  #spawn(replica: ReplicaMachine): void {
+  #spawn(replica: ReplicaView): void {
     if (replica.ending !== undefined) return this.#end(replica, { code: null, signal: 'SIGTERM' })
     if (replica.release === undefined)
       this.step({ type: 'located', id: replica.id, onDisk: this.#releaseAt(this.link) })
@@ -355,7 +395,7 @@ export class Host {
     this.step(spawned!)
   }
 
-  #end({ id }: ReplicaMachine, exit: NodeExit): void {
+  #end({ id }: ReplicaView, exit: NodeExit): void {
     this.step({ type: 'replica', id, event: { type: 'exited', exit } })
     this.#later(20, () => this.step({ type: 'released', id }))
   }

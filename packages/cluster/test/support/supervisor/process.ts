@@ -4,7 +4,7 @@ import { HealthMachine } from '../../../../discovery/src/health/health-machine.t
 import type { Readiness } from '../../../../discovery/src/service/handover-machine.ts'
 import { readinessOf } from '../../../../discovery/src/service/own-readiness.ts'
 import type { ReplicaEvent } from '../../../../supervisor/src/machines/replica-events.ts'
-import type { ReplicaMachine } from '../../../../supervisor/src/machines/replica-machine.ts'
+import type { ReplicaView } from '../../../../supervisor/src/machines/replica-machine.ts'
 import { between } from '../seeds.ts'
 import { ELECTION } from './election.ts'
 import type { Host } from './host.ts'
@@ -30,10 +30,11 @@ class Check {
 /**
  * A web service that registers and campaigns. The start of its folder's name says how it behaves: it `exits`, `hangs`, is `sick` for the
  * agent's check, stays `unlisted` by its own check, `throws` as leader, or throws `late` in its trial. Any other name works.
+ * With `startOffline`, it listens first and then connects, unless it is `lonely`.
  */
 export class SimulatedProcess {
   readonly host: Host
-  readonly replica: ReplicaMachine
+  readonly replica: ReplicaView
   readonly folder: string
   verdict: AgentVerdict | undefined
   isListening = false
@@ -49,8 +50,9 @@ export class SimulatedProcess {
   #isRegistered = false
   #instance: InstanceReport['state'] | undefined
   #isCampaigning = false
+  #isConnecting = false
 
-  constructor(host: Host, replica: ReplicaMachine, folder: string) {
+  constructor(host: Host, replica: ReplicaView, folder: string) {
     const { world } = host
     this.host = host
     this.replica = replica
@@ -89,6 +91,8 @@ export class SimulatedProcess {
   followRegistry(): void {
     const { world, isConnected, hasSession } = this.host
     if (!hasSession) this.#leave()
+    if (this.#isConnecting && isConnected && !this.isFrozen && !this.folder.startsWith('lonely'))
+      this.#onConnected()
     if (!this.#isRegistered || this.isFrozen) return
     const isVouched = this.#verdict?.isVouched !== false
     if (isConnected) {
@@ -137,7 +141,7 @@ export class SimulatedProcess {
 
   shutDown(graceMs: number): void {
     if (this.isFrozen) return this.#after(graceMs, () => this.exit(null))
-    this.#isRegistered = false
+    this.#isRegistered = this.#isConnecting = false
     this.#leave()
     this.#after(between(this.host.world.random, 10, 1_200), () => this.exit(0))
   }
@@ -150,6 +154,13 @@ export class SimulatedProcess {
     this.host.onExit(this, { code, signal: code === null ? 'SIGKILL' : null })
   }
 
+  #onConnected(): void {
+    const process = { pidScope: '', pid: this.replica.id, start: undefined }
+    this.#isConnecting = false
+    this.#isRegistered = true
+    this.#report({ type: 'opened', sessionId: this.address, sessionPassword: '', process })
+  }
+
   #leave(): void {
     this.isListed = false
     this.host.world.election.leave(this)
@@ -158,7 +169,10 @@ export class SimulatedProcess {
   #start(): void {
     if (this.folder.startsWith('exits') || this.host.brokenFolders.has(this.folder)) return this.exit(1)
     if (this.folder.startsWith('hangs') || this.replica.ending !== undefined) return
-    this.isListening = this.#isRegistered = this.#isCampaigning = true
+    this.isListening = this.#isCampaigning = true
+    this.#isConnecting = this.host.world.options.settings?.startOffline === true
+    this.#isRegistered = !this.#isConnecting
+    if (this.#isConnecting) this.#report({ type: 'connecting', isPatient: true })
     const checkItself = (): number => {
       const { hasDatabase, nowMs } = this.host.world
       const hasPassed = hasDatabase && this.fault !== 'own' && !this.folder.startsWith('unlisted')

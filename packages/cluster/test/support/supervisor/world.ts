@@ -185,10 +185,15 @@ export class World {
       const { routed } = host
       const hasReady = host.replicas.some(process => process.isFit && process.replica.state === 'ready')
       assert(
-        !hasReady || routed.every(({ isFit }) => isFit),
+        !hasReady || routed.every(process => process.isFit || this.#mayPassOnlyAsLeader(process)),
         'invariant 1: the port uses no unready replica beside a ready one',
       )
     }
+  }
+
+  /** Without `failOpen`, the check of `register` may need the lead. So the successor in a leader trial may fail that check. */
+  #mayPassOnlyAsLeader({ replica, hasFailedCheckForMs }: SimulatedProcess): boolean {
+    return !this.expectsFailOpen && replica.state === 'trial' && hasFailedCheckForMs < 0
   }
 
   /** Waits for the end of all faults and their consequences. */
