@@ -135,6 +135,18 @@ test('machines - are pure: without platform modules and asynchronous code', () =
   expect(impure.map(({ path }) => path)).toEqual([])
 })
 
+test('machines - are all in the table of the architecture', () => {
+  const page = readText('docs/architecture.md')
+  const missing = packages.flatMap(({ folder, sources }) =>
+    sources
+      .map(({ path }) => posix.basename(path, '.ts'))
+      .filter(
+        name => name.endsWith('-machine') && !new RegExp(`\`${name}\`.*\\(\`${folder}\`\\)`).test(page),
+      ),
+  )
+  expect(missing).toEqual([])
+})
+
 function withoutComments(text: string): string {
   return text.replaceAll(/\/\*[\s\S]*?\*\/|\/\/.*$/gm, '')
 }

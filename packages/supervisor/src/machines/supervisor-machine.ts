@@ -1,4 +1,4 @@
-// All decisions of an agent about its replicas. Each replica has a `ReplicaMachine`, which knows its state. The `HealerMachine`
+// All decisions of a supervisor about its replicas. Each replica has a `ReplicaMachine`, which knows its state. The `HealerMachine`
 // fills empty places, the `RolloutMachine` replaces running replicas, and the `ReleaseMachine` orders restarts and rollbacks.
 // This machine passes the effects of each to the others, and derives the routes of the stable port. `Replicas` executes what
 // remains. docs/architecture/supervisor.md explains the design.
