@@ -244,7 +244,7 @@ export class Replacement {
 
   /** Returns why the successor cannot take over yet. */
   #obstacleOf(next: ReplicaView): string | undefined {
-    if (!next.wasUp) return 'it is not up'
+    if (!next.wasUp) return ['it is not up', next.startObstacle].filter(Boolean).join(': ')
     const needsReadiness = next.isInstalled ? this.#neededReadiness : this.#needsReadiness()
     const doubt = next.doubt(needsReadiness ? [] : ['instance'])
     if (doubt !== undefined) return doubt

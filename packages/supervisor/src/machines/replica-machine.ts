@@ -361,7 +361,7 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
     // One of the first replicas may have counted as up before the others showed what the program does.
     if (this.wasUp && (this.#health !== undefined || this.stage >= this.#context.expectedStage())) return
     this.#context.startTimeout.onExceeded(limitMs)
-    const problem = `it was not up after ${Math.round(limitMs)} ms: ${this.#whyNotUp()}`
+    const problem = `it was not up after ${Math.round(limitMs)} ms: ${this.startObstacle}`
     // In a shared outage, the registry lists this replica as a fallback. A kill would fail the calls that it is serving.
     const mayServe = this.reports.instances.some(({ state }) => state === 'waiting')
     if (this.#context.settings.failOpen && mayServe) this.#stop(problem, nowMs)
@@ -373,7 +373,7 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
     if (this.#start === undefined) return
     const hasAdvanced = stage > this.stage
     if (hasAdvanced) this.stage = stage
-    const comesUp = !this.wasUp && this.#whyNotUp() === undefined
+    const comesUp = !this.wasUp && this.startObstacle === undefined
     this.wasUp ||= comesUp
     if (comesUp || (this.wasUp && hasAdvanced)) this.#context.startTimeout.onUp(this.#start.spentMs)
   }
@@ -394,9 +394,11 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
     return isAllowed && !this.#context.hasServers() && this.endpoint !== undefined
   }
 
-  #whyNotUp(): string | undefined {
+  /** What a starting replica still lacks. */
+  get startObstacle(): string | undefined {
+    if (this.process === undefined) return 'its process has not started'
     if (this.#isMute) return 'it listens, but does not answer HEAD /'
-    if (this.#lacksEndpoint) return `it does not listen on port ${this.process!.port}, which it got in PORT`
+    if (this.#lacksEndpoint) return `it does not listen on port ${this.process.port}, which it got in PORT`
     if (this.#owesSignal) return "it has not sent 'ready', which wait_ready asks for"
     if (this.reports.awaitsCluster && this.#context.hasServers()) return NOT_CONNECTED
     return whyNotUp({

@@ -151,7 +151,10 @@ test('restart - gives up after two start timeouts without servers', () => {
   script.wait(59_999)
   expect(script.take()).toEqual(['launch 2 at 0'])
   script.wait(1)
-  expect(script.take()).toEqual(['askToEnd 2', `answer ${failed('it is not up')}`])
+  expect(script.take()).toEqual([
+    'askToEnd 2',
+    `answer ${failed('it is not up: it does not listen on port 2, which it got in PORT')}`,
+  ])
 })
 
 test.each([
