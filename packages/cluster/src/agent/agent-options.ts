@@ -14,7 +14,7 @@ import { checkProgramName } from '../base/znodes/program-records.ts'
 import type { ClusterOptions } from '../connect/options.ts'
 
 /** The options of every agent. The connection options apply to the agent's own session. */
-export interface AgentSettings extends Omit<ClusterOptions, 'shedLoad'> {
+export interface AgentSettings extends ClusterOptions {
   /**
    * The name of the program, such as `web`. Agents with the same name scale and restart together, and label each line of their
    * replicas' output. Default: the agent belongs to the cluster's unnamed program.
@@ -117,6 +117,7 @@ const OPTIONS: OptionNames<AgentOptions & CommandAgentOptions> = {
   sasl: true,
   tls: true,
   maxStallMs: true,
+  shedLoad: true,
   waitForRestart: true,
 }
 
