@@ -98,6 +98,7 @@ export class Fleet implements AsyncDisposable {
   readonly hubHosts: readonly number[]
   readonly project = new Project()
   readonly agents: TestProcess[] = []
+  balancer: TestProcess | undefined
   readonly #conclave = [process.execPath, join(this.project.folder, 'node_modules/.bin/conclave')]
   readonly #faults = this.project.beside('faults')
   readonly #journal = this.project.beside('journal')
@@ -110,12 +111,12 @@ export class Fleet implements AsyncDisposable {
   }
 
   /** Installs Conclave into the project, and starts the hubs and HAProxy. */
-  async install(): Promise<void> {
+  async install({ replica = REPLICA, haproxy = HAPROXY } = {}): Promise<void> {
     const { project } = this
     await project.install('--ignore-scripts', await project.pack('--no-parts'))
     project.write({
-      'app.js': readFileSync(REPLICA, 'utf8'),
-      'haproxy.cfg': HAPROXY,
+      'app.js': readFileSync(replica, 'utf8'),
+      'haproxy.cfg': haproxy,
     })
     mkdirSync(this.#faults)
     writeFileSync(this.#journal, '')
@@ -124,7 +125,7 @@ export class Fleet implements AsyncDisposable {
     const made = await project.run([...this.#conclave, 'hub', 'init', ...place])
     this.#variables = variablesOf(made.join('\n').replaceAll("'", ''))
     await Promise.all(this.hubHosts.map(host => this.startHub(host)))
-    this.#start(EDGE, [program('haproxy'), '-db', '-f', 'haproxy.cfg'])
+    this.balancer = this.#start(EDGE, [program('haproxy'), '-db', '-f', 'haproxy.cfg'])
   }
 
   async startHub(host = this.hubHosts[0]!): Promise<void> {
@@ -146,7 +147,13 @@ export class Fleet implements AsyncDisposable {
   startAgent(host: number, flags: readonly string[], cwd = this.project.folder): void {
     const up = `up --name shop -n ${REPLICAS_PER_HOST} --listen 0.0.0.0:${STABLE_PORT}`.split(' ')
     const { CONCLAVE_CONNECT } = this.#variables
-    const env = { CONCLAVE_CONNECT, FAULTS: this.#faults, JOURNAL: this.#journal, PWD: cwd }
+    const env = {
+      CONCLAVE_CONNECT,
+      XDG_DATA_HOME: this.project.beside(`data-${host}`),
+      FAULTS: this.#faults,
+      JOURNAL: this.#journal,
+      PWD: cwd,
+    }
     const command = [...this.#conclave, ...up, ...flags, '--', process.execPath, 'app.js']
     this.agents[host] = this.#start(host, command, env, cwd)
   }
@@ -253,7 +260,8 @@ export class Fleet implements AsyncDisposable {
   }
 
   #start(host: number, command: readonly string[], env = {}, cwd = this.project.folder): TestProcess {
-    return this.hosts.start(host, command, { cwd, env: { ...this.project.env, ...env } })
+    // Each process gets its own session, because Linux can share the CPU by session. Six replicas would then starve the hub.
+    return this.hosts.start(host, ['setsid', ...command], { cwd, env: { ...this.project.env, ...env } })
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
