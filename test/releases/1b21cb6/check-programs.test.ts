@@ -62,6 +62,22 @@ program(
   },
 )
 
+program('invalidates that cache from a script that exits at once', { both: undefined }, async stage => {
+  const { up } = await startWarming(stage)
+  stage.script(
+    `await (await conclave.connectCluster()).service('shop').fetchAll('/invalidate', { method: 'POST' }); process.exit()`,
+  )
+  await printed(up, '1 POST /invalidate')
+})
+
+program('sends awaited writes to that replica in order', { both: [...'012345'] }, async stage => {
+  const { service, up } = await startWarming(stage)
+  for (const price of '012345') await service.fetchAll(`/${price}`, { method: 'PUT' })
+  const prices = () => (up.stdout + up.stderr).match(/(?<=1 PUT \/)\d/g)
+  await eventually(() => prices()?.length === 6)
+  return prices()
+})
+
 test(
   'fetchAll - an unready replica gets each write once, and no part in the result',
   { tags: ['ci'] },

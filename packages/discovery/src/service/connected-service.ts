@@ -140,11 +140,14 @@ export class ConnectedService implements ShardedService {
       const { includeUnready } = init ?? {}
       if (includeUnready !== undefined && typeof includeUnready !== 'boolean')
         throw new UsageError('includeUnready must be true or false')
-      const choosing = this.#instances(request).then(context => ({
+      const deliversToUnready = includeUnready === undefined && !request.isSafe
+      // Load both lists first, so that all requests start together, even in a script that exits after this call.
+      const loading = deliversToUnready ? orAborted(this.#unready.loadBriefly(), request.signal) : undefined
+      const choosing = Promise.all([this.#instances(request), loading]).then(([context]) => ({
         context,
         listed: context.provider.current,
       }))
-      if (includeUnready === undefined && !request.isSafe) {
+      if (deliversToUnready) {
         // The delivery outlasts this call, so it has its own deadline, and ignores the caller's signal.
         const delivering = this.#send(path, { ...membersOf(init!), signal: null }, async copy => {
           const { context, listed } = await choosing

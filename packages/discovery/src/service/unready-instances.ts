@@ -2,7 +2,7 @@
 // writes too. Such an instance has a stand-in with the fallback mark, which `Registration` keeps until the listing exists.
 
 import { outsideRequests, sheddable, shutdownOf, type ZooKeeper } from '@conclave/client'
-import { formatEndpoint, messageOf, orAborted, warnAloud, type LogFields } from '@conclave/core'
+import { abortAfter, formatEndpoint, messageOf, orAborted, warnAloud, type LogFields } from '@conclave/core'
 import { awaitBriefly } from '@conclave/recipes'
 import { WatchedInstances } from '../cache/watched-instances.ts'
 import { reasonOf } from '../fetch-failure.ts'
@@ -15,6 +15,8 @@ import { SHED_REQUEST } from './shed-request.ts'
 
 /** How long a closing connection waits for a delivery in the background. */
 const CLOSE_TIMEOUT_MS = 2_000
+/** How long a hung delivery holds up the next delivery. */
+const ORDER_TIMEOUT_MS = 1_000
 
 export class UnreadyInstances {
   readonly #zk: ZooKeeper
@@ -23,6 +25,7 @@ export class UnreadyInstances {
   readonly #instances = new Map<string, ServiceInstance>()
   /** The instances whose last delivery has failed. Each outage logs one warning. */
   readonly #failing = new WeakSet<object>()
+  readonly #lastDeliveries = new Map<string, Promise<void>>()
   #watching: Promise<void> | undefined
   #isLoaded = false
 
@@ -40,6 +43,15 @@ export class UnreadyInstances {
   /** Resolves when the unready instances are known. */
   load(): Promise<void> {
     return (this.#watching ??= this.#watch())
+  }
+
+  /** Like `load`, but waits only for a prompt reply, and never rejects. */
+  async loadBriefly(): Promise<void> {
+    if (!this.#isLoaded)
+      await awaitBriefly(
+        this.#zk,
+        outsideRequests(() => this.load()),
+      ).catch(() => {})
   }
 
   /** Returns the listed and the unready instances. */
@@ -87,7 +99,7 @@ export class UnreadyInstances {
     const sends: Promise<void>[] = []
     const sendTo = (instances: Iterable<ServiceInstance>): void => {
       for (const instance of instances) {
-        if (!called.has(instance.id)) sends.push(this.#send(instance, request))
+        if (!called.has(instance.id)) sends.push(this.#sendInOrder(instance, request))
         called.add(instance.id)
       }
     }
@@ -102,6 +114,19 @@ export class UnreadyInstances {
       })
     }
     await Promise.all(sends)
+  }
+
+  /** Waits for the instance's previous delivery, so that a later write does not overtake it. */
+  async #sendInOrder(instance: ServiceInstance, request: ServiceRequest): Promise<void> {
+    const previous = this.#lastDeliveries.get(instance.id)
+    const send = (): Promise<void> => this.#send(instance, request)
+    const delivery =
+      previous === undefined
+        ? send()
+        : orAborted(previous, abortAfter(this.#zk.platform.clock, ORDER_TIMEOUT_MS)).then(send, send)
+    this.#lastDeliveries.set(instance.id, delivery)
+    await delivery
+    if (this.#lastDeliveries.get(instance.id) === delivery) this.#lastDeliveries.delete(instance.id)
   }
 
   async #send(instance: ServiceInstance, request: ServiceRequest): Promise<void> {
