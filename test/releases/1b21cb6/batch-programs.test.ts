@@ -8,7 +8,12 @@ import { outputOf, programsOf, Stage } from '../stage.ts'
 const program = programsOf('0.7.0')
 
 /** Makes ten calls, the last nine while the first batch runs. Overlapping batches lose an update of the total. */
-async function totalOf(stage: Stage, durable: boolean, firstBatchMs: number): Promise<number> {
+async function totalOf(
+  stage: Stage,
+  durable: boolean,
+  firstBatchMs: number,
+  timeoutMs = 60_000,
+): Promise<number> {
   const script = stage.script(`
     import { setTimeout } from 'node:timers/promises'
     const cluster = await conclave.connectCluster()
@@ -22,7 +27,7 @@ async function totalOf(stage: Stage, durable: boolean, firstBatchMs: number): Pr
         total = before + inputs.length
       }),
     })
-    const call = input => cluster.call('q#count', input, { durable: ${durable}, timeoutMs: 60_000 })
+    const call = input => cluster.call('q#count', input, { durable: ${durable}, timeoutMs: ${timeoutMs} })
     await Promise.all([call('first'), ...Array.from({ length: 9 }, () => started.then(() => call('later')))])
     console.log(String(total))
     await cluster.close()`)
@@ -37,6 +42,11 @@ program('keeps a total in batches of durable calls', { both: 10 }, async stage =
 program('keeps a total in slow batches of calls whose deadline is far', { both: 10 }, async stage => {
   await stage.server()
   return totalOf(stage, false, 8_000)
+})
+
+program('keeps a total in batches of calls with a shorter timeout', { both: 10 }, async stage => {
+  await stage.server()
+  return totalOf(stage, false, 2_000, 15_000)
 })
 
 test(

@@ -6,5 +6,5 @@ test('batch patience - a task waits until shortly before it expires', () => {
 })
 
 test('batch patience - a call waits until its deadline is known to be near', () => {
-  expect([4_500, 20_000, 60_000, undefined].map(callPatienceMs)).toEqual([450, 5_000, 30_000, Infinity])
+  expect([4_500, 20_000, 60_000, undefined].map(callPatienceMs)).toEqual([1_125, 5_000, 30_000, Infinity])
 })

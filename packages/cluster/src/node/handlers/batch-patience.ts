@@ -15,5 +15,5 @@ export function taskPatienceMs(expiresInMs: number): number {
  * own batch may take as long as the running batch. A call with an unknown timeout never forces an overlap.
  */
 export function callPatienceMs(timeoutMs: number = Infinity): number {
-  return Math.max(timeoutMs / 10, Math.min(timeoutMs / 2, timeoutMs - CALL_RESERVE_MS))
+  return Math.max(timeoutMs / 4, Math.min(timeoutMs / 2, timeoutMs - CALL_RESERVE_MS))
 }

@@ -1,5 +1,5 @@
 import { AsyncResource } from 'node:async_hooks'
-import { deferred, MAX_TIMER_MS, type Clock, type Timer } from '@conclave/core'
+import { deferred, MAX_TIMER_MS, warnOnce, type Clock, type Timer } from '@conclave/core'
 import { RETURNED } from '../../base/tasks/outcome.ts'
 import { TaskAbortedError } from '../../base/tasks/task-abort.ts'
 import type { TaskContext } from '../../base/tasks/task.ts'
@@ -175,6 +175,10 @@ export class Batcher {
 
   #start(group: Group): void {
     const members: Waiter[] = []
+    if (!this.#hasTurn(group))
+      warnOnce(
+        'batches of one handler overlap to meet a deadline; pass concurrency: 1 to forbid that, or a higher number to allow it',
+      )
     // Without a turn, the urgent tasks come first, and the others only fill their batch.
     const waiters = this.#hasTurn(group) ? group.waiters : new Set([...group.urgent, ...group.waiters])
     for (const waiter of waiters) {
