@@ -10,7 +10,7 @@ const ADD_LATE = "await setTimeout(4_000); await other.queue('q').add('t')"
 /** A request waits for an event while its process shuts down. Resolves to the response. */
 async function answerOf(
   stage: Stage,
-  { setUp = REGISTER, meanwhile = ADD_LATE, drainTimeoutMs = 60_000 },
+  { setUp = REGISTER, meanwhile = ADD_LATE, drainTimeoutMs = 60_000, first = '' },
 ): Promise<string> {
   await stage.server()
   const script = stage.script(`
@@ -21,6 +21,7 @@ async function answerOf(
     await other.queue('q').work(() => {})
     const cluster = await conclave.connectCluster({ drainTimeoutMs: ${drainTimeoutMs}, closeOnSignal: () => answered })
     const server = createServer(async (_, response) => {
+      ${first}
       for await (const { type } of cluster.queue('q').events()) return response.end(type)
       response.end('no event')
     })
@@ -44,6 +45,10 @@ for (const [owner, setUp] of Object.entries({
   program(`follows events in a request of ${owner} during a shutdown`, { both: 'added' }, stage =>
     answerOf(stage, { setUp }),
   )
+
+program('follows events after writeHead during a shutdown', { both: 'added' }, stage =>
+  answerOf(stage, { first: 'response.writeHead(200)' }),
+)
 
 laterProgram('answers a request whose event never comes', { both: 'no event' }, stage =>
   answerOf(stage, {

@@ -1,23 +1,26 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { EventEmitter } from 'node:events'
+import type { IncomingMessage } from 'node:http'
 
 const REQUEST_CHANNEL = 'http.server.request.start'
 
 /** An HTTP/1 response, or an HTTP/2 stream. */
 interface Reply extends EventEmitter {
   readonly headersSent: boolean
+  readonly req?: IncomingMessage
 }
 
 /** The HTTP requests that a shutdown waits for. They are numbered from 1, in the order of their arrival. */
 export class OpenRequests {
   /** The number of the latest request. */
   latest: number = 0
-  readonly #numbers = new Map<Reply, number>()
+  readonly #open = new Map<Reply, { readonly number: number; readonly bytesBefore: number | undefined }>()
   readonly #servers = new WeakSet<object>()
 
   /** The number of the oldest request whose response has not begun. */
   get oldestUnanswered(): number | undefined {
-    for (const [reply, number] of this.#numbers) if (!reply.headersSent) return number
+    for (const [reply, { number, bytesBefore }] of this.#open)
+      if (!hasBegun(reply, bytesBefore)) return number
     return undefined
   }
 
@@ -38,10 +41,16 @@ export class OpenRequests {
   }
 
   #add(reply: unknown): void {
-    if (!isReply(reply) || this.#numbers.has(reply)) return
-    this.#numbers.set(reply, ++this.latest)
-    reply.on('close', () => this.#numbers.delete(reply))
+    if (!isReply(reply) || this.#open.has(reply)) return
+    this.#open.set(reply, { number: ++this.latest, bytesBefore: reply.req?.socket?.bytesWritten })
+    reply.on('close', () => this.#open.delete(reply))
   }
+}
+
+/** In HTTP/1, `writeHead` sets `headersSent` before any byte is sent. That counts only for server-sent events, which never finish. */
+function hasBegun({ headersSent, req }: Reply, bytesBefore: number | undefined): boolean {
+  if (!headersSent || req?.httpVersionMajor !== 1) return headersSent
+  return req.socket?.bytesWritten !== bytesBefore || req.headers.accept === 'text/event-stream'
 }
 
 function isReply(value: unknown): value is Reply {
