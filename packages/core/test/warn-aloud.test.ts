@@ -14,6 +14,11 @@ test.each([
     { reason: '{"password": "a b"} Authorization: Bearer abc' },
     ' [reason {"password": ***} Authorization: ***]',
   ],
+  [
+    { reason: 'SECRET_KEY=a DB_PASS=b /?key=c&sig=d Authorization: Token e' },
+    ' [reason SECRET_KEY=*** DB_PASS=*** /?key=***&sig=*** Authorization: ***]',
+  ],
+  [{ reason: 'stale fencing token: 7', fencingToken: 8 }, ' [reason stale fencing token: 7, fencingToken 8]'],
   [{ sessionPassword: 'abc' }, ' [sessionPassword ***]'],
 ])('warning without a logger - shows the fields %j, but no secret', (fields, shown) => {
   const warning = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})

@@ -39,6 +39,13 @@ export function reasonOf(error: unknown): string {
   return messageOf(causeOf(error)) || messageOf(error)
 }
 
+/** Adds the cause, because a network error's own message is often empty, or only says "fetch failed". */
+export function messageWithCause(error: unknown): string {
+  const [message, reason] = [messageOf(error), reasonOf(error)]
+  if (message === '') return reason
+  return message.includes(reason) ? message : `${message}: ${reason}`
+}
+
 export function causeOf(error: unknown): unknown {
   return errorsOf(types.isNativeError(error) && error.cause !== undefined ? error.cause : error)[0]
 }

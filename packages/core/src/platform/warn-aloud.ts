@@ -2,9 +2,9 @@ import { inspect } from 'node:util'
 import { silentLogger, type LogFields, type Logger } from '../logger.ts'
 
 const SECRET_NAME =
-  /(?:password|passwd|pwd|secret|token|signature|credential|authorization|(?:api|access|private)[-_]?key)s?/i
+  /(?:password|passwd|passphrase|[-_]pass|pwd|secret|(?<!fencing.?)token|signature|credential|authorization|cookie|(?:api|access|private|secret)[-_]?key|_key|[?&](?:key|sig))s?/i
 const SECRET_SETTING = new RegExp(
-  String.raw`(${SECRET_NAME.source}["']?\s*[=:]\s*)(?:"[^"]*"|'[^']*'|(?:Basic |Bearer )?[^\s&;,]+)`,
+  String.raw`(${SECRET_NAME.source}["']?\s*[=:]\s*)(?:"[^"]*"|'[^']*'|(?:Basic |Bearer |Token |ApiKey )?[^\s&;,]+)`,
   'gi',
 )
 

@@ -1,6 +1,7 @@
 import { shutdownOf, type ZooKeeper } from '@conclave/client'
-import { deferred, messageOf, orAborted, TimeoutError, type Deferred, type Timer } from '@conclave/core'
+import { deferred, warnAloud, orAborted, TimeoutError, type Deferred, type Timer } from '@conclave/core'
 import type { Lease, OwnedPartition } from '@conclave/recipes'
+import { messageWithCause } from '../fetch-failure.ts'
 import { nameOf } from '../service/candidacy.ts'
 import { Term } from '../service/term.ts'
 import { FailureMark } from './failure-mark.ts'
@@ -131,9 +132,9 @@ export class ShardSlot<State> {
       if (held.signal.aborted) return
       await mark.set(error)
       if (this.phase !== 'failed') {
-        shutdownOf(zk).warn('a shard cannot be loaded', {
+        warnAloud(shutdownOf(zk).settings.logger, 'a shard cannot be loaded', {
           path: lockOf(paths, shard),
-          reason: messageOf(error),
+          reason: messageWithCause(error),
         })
         if (!this.#wasBroken) onNewFailure(`the load of shard ${shard} has thrown ${nameOf(error)}`)
       }
