@@ -26,8 +26,13 @@ const permit = (hubs: ThreeHubs, hub: number) =>
 test('founding - empty hubs without a store need a permission or a backup', OPTIONS, async () => {
   await using hubs = storelessHubs()
   const hasPermission = () => readdirSync(hubs.pathOf(2)).includes('conclave-server.found')
-  for (const hub of HUBS) hubs.start(hub)
+  for (const hub of HUBS)
+    hubs.start(hub, hub === 1 ? { CONCLAVE_HUB_RESTORE: hubs.pathOf('mistyped.backup') } : {})
+  await hubs.processes[1].ended
+  expect(hubs.processes[1].stderr).toContain('mistyped.backup')
+  hubs.start(1)
   for (const hub of HUBS) await hubs.untilSaid(hub, 'to restore a backup, pass --restore')
+  expect((await conclave(['status', '--connect', hubs.url])).stderr).toContain('--restore')
   expect((await permit(hubs, 2)).stderr).toContain('may create one cluster')
   for (const hub of HUBS) await hubs.untilSaid(hub)
   await eventually(() => !hasPermission())

@@ -80,12 +80,12 @@ export function resolveHub(options: HubOptions): HubSettings {
 
 /** The server leaves the files with this prefix alone. */
 export function fileOf(
-  { dataDir }: HubSettings,
+  { dataDir }: Pick<HubOptions, 'dataDir'>,
   ending: 'values' | 'spool' | 'staging' | 'tokens' | 'probe',
 ): string {
   return join(dataDir, `conclave-server.${ending}`)
 }
 
-export function bucketAccessOf(settings: HubSettings): BucketAccess {
+export function bucketAccessOf(settings: Pick<HubOptions, 'dataDir' | 'openS3'>): BucketAccess {
   return { openS3: settings.openS3, staging: fileOf(settings, 'staging') }
 }

@@ -43,6 +43,8 @@ export interface SupervisorOptions extends PeerServerOptions {
   readonly openS3: OpenS3
   readonly memoryBytes: number
   readonly hasBackup: boolean
+  /** Throws if this hub's backup cannot be restored. */
+  readonly checkBackup: (signal: AbortSignal) => Promise<void>
   /** The epoch of the last write, if the folder has the data of a single hub. */
   readonly singleEpoch: number
   readonly logger: Logger
@@ -82,6 +84,7 @@ class Supervisor implements ServerSupervisor {
   readonly #closing = new AbortController()
   #listener: Listener | undefined
   #failedStarts = 0
+  #isBackupChecked = false
   #said: string | undefined
   /** The store has answered only after the start, with a newer object. */
   #refusal: Error | undefined
@@ -211,6 +214,12 @@ class Supervisor implements ServerSupervisor {
       const step = this.#decide(others)
       if (step.type === 'refuse') throw new UsageError(`this hub is refused: ${step.reason}`)
       if (this.#mustStayOut()) continue
+      // Check the backup before founding, because the peers would otherwise serve an empty cluster.
+      if (step.type === 'found' && this.#options.hasBackup && !this.#isBackupChecked) {
+        await this.#options.checkBackup(signal)
+        this.#isBackupChecked = true
+        continue
+      }
       const isNew = step.type === 'adopt' || (step.type === 'found' && !this.#options.hasBackup)
       const reason =
         step.type === 'wait' ? step.reason : isNew ? await this.#mark?.obstacle(signal) : undefined

@@ -1,7 +1,9 @@
 import { existsSync } from 'node:fs'
 import type { OpenS3 } from '@conclave/cluster'
 import { adaptLogger, availableMemory, nodeDisk, UsageError, type Endpoint } from '@conclave/core'
-import type { HubOptions } from '../hub-options.ts'
+import { fetchBackup } from '../backups/backup-destination.ts'
+import { checkRestorable } from '../backups/check-restorable.ts'
+import { bucketAccessOf, type HubOptions } from '../hub-options.ts'
 import { memoryWarning, planMemory } from './memory-plan.ts'
 import { recallAddresses } from './peer-addresses.ts'
 import { PeerFolder } from './peer-folder.ts'
@@ -77,6 +79,13 @@ export async function withPeers(options: Placed, peering: Peering): Promise<Plac
       superviseServer({
         ...{ ...peering, dataDir, store, cluster, singleEpoch },
         hasBackup: restore !== undefined,
+        async checkBackup(signal) {
+          await using backup = await fetchBackup(restore!, bucketAccessOf(options), signal)
+          await checkRestorable(backup.file, {
+            source: restore!,
+            hasStore: store !== undefined || hasOwnStore,
+          })
+        },
         logger: adaptLogger(options.logger),
       }),
   }

@@ -15,7 +15,10 @@ export async function describeMissingQuorum(url: string): Promise<string | undef
   const states = await Promise.all(endpoints.map(probe))
   if (!states.includes('noQuorum') || states.includes('running')) return undefined
   const hubs = endpoints.map((endpoint, at) => `${formatEndpoint(endpoint)} ${STATES[states[at]!]}`)
-  return `the hubs have no quorum, so nobody leads: ${hubs.join(', ')}`
+  const advice = states.includes('silent')
+    ? ''
+    : "; their logs say whether they wait for an open port, --restore or 'conclave hub recover'"
+  return `the hubs have no quorum, so nobody leads: ${hubs.join(', ')}${advice}`
 }
 
 async function probe({ host, port }: Endpoint): Promise<keyof typeof STATES> {
