@@ -2,6 +2,7 @@
 
 import { randomBytes } from 'node:crypto'
 import { readdirSync } from 'node:fs'
+import { checkRestorable } from '@conclave/hub'
 import { eventually } from '@conclave/testing'
 import { connectCluster } from 'conclave'
 import { expect, onTestFailed, test } from 'vitest'
@@ -68,11 +69,18 @@ test(
     await untilStore({ state: 'open', objects: { values: 1 } })
     expect((await permit(hubs, 0)).stderr).toContain('may move its data')
     await hubs.processes[0].terminate()
-    hubs.start(0)
+    hubs.start(0, { CONCLAVE_HUB_BACKUPS: hubs.pathOf('backups') })
     await hubs.untilSaid(0, 'still serves alone')
     tasks.push(await add())
     await hubs.serve([1, 2])
     await untilStore({ state: 'none' })
+    const newestBackup = () =>
+      hubs.pathOf(
+        `backups/${readdirSync(hubs.pathOf('backups'))
+          .sort()
+          .findLast(name => name.endsWith('.backup'))}`,
+      )
+    await eventually(() => checkRestorable(newestBackup(), { source: 'it', hasStore: false }), PATIENCE)
 
     for (const env of [{ CONCLAVE_STORE_URL: hubs.pathOf('store') }, {}]) {
       await Promise.all(hubs.processes.map(hub => hub.terminate()))

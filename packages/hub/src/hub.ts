@@ -262,6 +262,9 @@ export class Hub {
           clock: nodeClock,
           logger,
           isInCharge: () => this.#ensemble === undefined || this.service.hasOffice,
+          hasLeftStore: this.#settings.leavesDefaultStore
+            ? async () => (await this.service.cluster.store.get()).state !== 'closing'
+            : undefined,
           backup: (file, options) => this.service.backup(file, options),
           onWhole: info => recordBackup(this.service.cluster.zk, info),
         },

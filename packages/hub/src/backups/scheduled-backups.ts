@@ -1,5 +1,5 @@
 import type { BackupInfo, Cluster } from '@conclave/cluster'
-import { messageOf, sleep, type Clock, type Logger } from '@conclave/core'
+import { messageOf, orAborted, sleep, type Clock, type Logger } from '@conclave/core'
 import type { BackupDestination } from './backup-destination.ts'
 import { backupNameOf, planBackup, wholeBackups, type BackupRules } from './backup-plan.ts'
 
@@ -12,6 +12,8 @@ export interface BackupSchedule extends BackupRules {
   readonly place: BackupDestination
   /** Of several hubs, only the leader takes backups. */
   readonly isInCharge: () => boolean
+  /** If set, a backup is due as soon as this holds, because hubs without a store cannot restore the earlier backups. */
+  readonly hasLeftStore?: (() => Promise<boolean>) | undefined
   readonly hubId: string
   readonly clock: Clock
   readonly logger: Logger
@@ -22,8 +24,18 @@ export interface BackupSchedule extends BackupRules {
 /** Resolves when the signal has aborted. */
 export async function takeBackups(schedule: BackupSchedule, signal: AbortSignal): Promise<void> {
   const { clock, logger, everyMs } = schedule
+  let { hasLeftStore } = schedule
+  const look = async (): Promise<number> => {
+    if (hasLeftStore === undefined) return backUpIfDue(schedule, signal)
+    if (!(await orAborted(hasLeftStore(), signal).catch(() => false)))
+      return Math.min(await backUpIfDue(schedule, signal), CHARGE_MS)
+    // Wait for a new second, because backups are named after it.
+    await sleep(clock, CHARGE_MS, signal)
+    hasLeftStore = undefined
+    return backUpIfDue(schedule, signal, true)
+  }
   while (!signal.aborted) {
-    const waitMs = await backUpIfDue(schedule, signal).catch((error: unknown) => {
+    const waitMs = await look().catch((error: unknown) => {
       if (!signal.aborted)
         logger.log('error', 'the scheduled backup has failed', { reason: messageOf(error) })
       return everyMs
@@ -33,12 +45,12 @@ export async function takeBackups(schedule: BackupSchedule, signal: AbortSignal)
 }
 
 /** Resolves to the time until the next look. */
-async function backUpIfDue(schedule: BackupSchedule, signal: AbortSignal): Promise<number> {
+async function backUpIfDue(schedule: BackupSchedule, signal: AbortSignal, isForced = false): Promise<number> {
   const { clock, logger, place, hubId, backup, onWhole, isInCharge } = schedule
   if (!isInCharge()) return CHARGE_MS
   const wallMs = clock.wallMs()
   const { dueAtMs, before, after } = planBackup(await place.list(signal), hubId, schedule, wallMs)
-  if (wallMs < dueAtMs) return dueAtMs - wallMs
+  if (wallMs < dueAtMs && !isForced) return dueAtMs - wallMs
   for (const name of before) await place.remove(name, signal)
   const { file, info } = await place.add({
     name: backupNameOf(hubId, wallMs),

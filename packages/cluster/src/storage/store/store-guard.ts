@@ -14,6 +14,8 @@ const LOOK_AGAIN = { baseMs: 500, maxMs: 10_000 }
 
 const ADVICE =
   "make the store available here, or run 'conclave store set URL', with --abandon if its objects are lost"
+/** The peers of a former single hub never see its default store. */
+const MIGRATION_ADVICE = 'keep the old hub running until it has moved the content of its store'
 
 export interface StoreGuardOptions extends ClusterSource {
   readonly store: ClusterStore
@@ -65,7 +67,7 @@ export class StoreGuard {
     store.meter.forgetFailure()
     if (setting.place === undefined || !canLead) return this.#permit()
     // The check rejects only when the setting changes, or the node leaves.
-    this.#check(placesOf(setting), this.#checking.signal).catch(() => {})
+    this.#check(setting, this.#checking.signal).catch(() => {})
   }
 
   #setting(): StoreSetting {
@@ -80,9 +82,11 @@ export class StoreGuard {
   }
 
   /** Resolves when this node has found all places. */
-  async #check(places: readonly StoreLocation[], signal: AbortSignal): Promise<void> {
+  async #check(setting: StoreSetting, signal: AbortSignal): Promise<void> {
     const { zk, store } = this.#options
     const { clock, random } = zk.platform
+    const places = placesOf(setting)
+    const advice = setting.isClosing === true && setting.awaitsUrl === true ? MIGRATION_ADVICE : ADVICE
     const backoff = new Backoff(random, LOOK_AGAIN)
     const find = (place: StoreLocation): Promise<void> =>
       store.request(REQUEST_MS, signal, async limit => store.at(place).checkOnce(limit))
@@ -96,7 +100,7 @@ export class StoreGuard {
         answer.status === 'rejected' ? [answer.reason] : [],
       )
       const mismatch = errors.find(error => isStoreNotFound(error) || error instanceof UsageError)
-      if (mismatch !== undefined) this.#refuse(`${messageOf(mismatch)}; ${ADVICE}`)
+      if (mismatch !== undefined) this.#refuse(`${messageOf(mismatch)}; ${advice}`)
       // A failed request keeps an earlier refusal, because it does not show that the node has the right store.
       else if (errors.length === 0 || isSilent) this.#permit()
       isSilent = false

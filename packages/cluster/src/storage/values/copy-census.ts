@@ -43,6 +43,8 @@ export class CopyCensus {
   async #count(signal: AbortSignal): Promise<CopyCount | undefined> {
     const { peerCopies, client, onSingles } = this.#options
     if (!(await peerCopies.isStoreless(signal))) return { singles: 0 }
+    if (await peerCopies.isStoreClosing(signal))
+      return { whyUnknown: "the store's content is still moving to the hubs" }
     const hubs = await client.nodes()
     if (hubs.length < PEER_COUNT) return { whyUnknown: 'a hub has not joined the cluster' }
     const lists = await Promise.all(hubs.map(({ place }) => client.list(place)))

@@ -30,6 +30,10 @@ export class PeerCopies {
     return setting?.place === undefined || setting.isClosing === true
   }
 
+  async isStoreClosing(signal: AbortSignal): Promise<boolean> {
+    return (await this.#store.read(signal))?.isClosing === true
+  }
+
   onReplicated(): void {
     this.#shortage = undefined
   }
