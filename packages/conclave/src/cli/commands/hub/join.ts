@@ -24,8 +24,10 @@ Example:
 
 async function join({ systemd }: { readonly systemd?: true }, command: Command): Promise<void> {
   if (systemd) return (await import('./install/join-peer.ts')).joinPeer(command)
-  if (command.parent!.getOptionValueSource('restore') === 'cli')
-    throw new UsageError("--restore needs --systemd here; otherwise, pass it to 'conclave hub'")
+  const hub = command.parent!
+  const unused = hub.options.find(option => hub.getOptionValueSource(option.attributeName()) === 'cli')
+  if (unused !== undefined)
+    throw new UsageError(`${unused.long} needs --systemd here; otherwise, pass it to 'conclave hub'`)
   const { requireToken } = await import('./install/read-token.ts')
   const { linesOf } = await import('./credentials.ts')
   for (const line of linesOf(await requireToken())) await print(line)
