@@ -231,7 +231,7 @@ export class Replicas {
   }
 
   async #drain(replica: ReplicaView, port: number): Promise<void> {
-    await this.#options.stablePort()?.drain(port)
+    await this.#options.stablePort()?.drain(port, replica.ending === undefined)
     this.tell(replica, { type: 'drained' })
   }
 

@@ -9,7 +9,17 @@ import { createServer } from 'node:http'
 import { connectCluster } from 'conclave'
 let isStopping = false
 process.on('SIGTERM', () => (isStopping = true))
-const server = createServer((_, response) => setTimeout(() => response.end(), 100)).listen(process.env.PORT, '127.0.0.1')
+const pause = () => new Promise(resolve => setTimeout(resolve, 100))
+const server = createServer(async ({ method, url }, response) => {
+  if (url === '/events') return response.writeHead(200, { 'content-type': 'text/event-stream' }).write(':\\n\\n')
+  try {
+    if (url.startsWith('/forward/')) response.statusCode = (await shop.fetchLeader(url.slice(8), { method })).status
+    else await (url === '/admitted' ? shop.asLeader(pause) : pause())
+  } catch (error) {
+    response.writeHead(error.statusCode ?? 500, error.headers)
+  }
+  response.end()
+}).listen(process.env.PORT, '127.0.0.1')
 const shop = (await connectCluster({ closeOnSignal: true })).service('shop')
 await shop.register(server, { noticeMs: 0 })
 await shop.lead(async ({ signal }) => { ${work} })`
@@ -22,20 +32,26 @@ async function restart(
   replicas: number,
   method: string,
   [old, next]: readonly [string, string],
+  { path = '/', flags = '' } = {},
 ) {
   await stage.server()
   const [cluster, port] = [await stage.connect(), await freePort()]
   stage.write('app.js', shop(old))
-  stage.conclave(`up -n ${replicas} --listen ${port} -- node app.js`)
+  stage.conclave(`up -n ${replicas} --listen ${port} ${flags}-- node app.js`)
   await eventually(async () => {
     const [{ nodes, copies }] = (await cluster.status()).agents
     return nodes.length === replicas && copies.some(({ leads }) => leads)
   })
   stage.write('app.js', shop(next))
-  const [command, statuses] = [stage.conclave('restart'), new Set<number>()]
+  const stream = await fetch(`http://127.0.0.1:${port}/events`)
+  const [command, statuses] = [stage.conclave('restart'), new Set()]
+  // A failed release must leave the old replica's streams open.
+  void Promise.allSettled([stream.text()]).then(
+    () => replicas === 1 && old !== next && statuses.add('stream closed'),
+  )
   const send = async (): Promise<void> => {
     while (command.isRunning) {
-      const response = await fetch(`http://127.0.0.1:${port}`, { method })
+      const response = await fetch(`http://127.0.0.1:${port}${path}`, { method })
       statuses.add(response.status)
       await response.text()
     }
@@ -60,3 +76,7 @@ for (const [replicas, method] of [
     { both: [1, 200] },
     stage => restart(stage, replicas, method, ['', 'process.exit(1)']),
   )
+
+programsOf('0.7.0')('forwards to a leader that exits after its term', { both: [0, 200] }, stage =>
+  restart(stage, 2, 'POST', [EXITS_AFTER_TERM, EXITS_AFTER_TERM], { path: '/forward/admitted' }),
+)

@@ -8,6 +8,9 @@ import { decodeAddress, encodeAddress, encodeCandidate } from './leader-address.
 import type { OwnReadiness } from './own-readiness.ts'
 import { Term } from './term.ts'
 
+/** It is short, because an admitted request may itself wait for the end of the work. */
+const QUIESCE_TIMEOUT_MS = 2_000
+
 export interface CampaignOptions {
   readonly address: Address
   /** With this, a waiting candidate queues again whenever it becomes ready or unready. That publishes its new data. */
@@ -146,6 +149,8 @@ export class Campaign {
       return false
     try {
       await orAborted(this.#enter(1).queued, leadership.signal)
+      // Finish the admitted requests first, because some programs exit when their work's signal aborts.
+      await term.quiesce(Math.min(this.#options.drainTimeoutMs, QUIESCE_TIMEOUT_MS))
       await term.drain(this.#options.drainTimeoutMs)
       const path = await this.#find(to, leadership.signal)
       return path !== undefined && (await handOver(leadership, path))

@@ -48,14 +48,16 @@ export class ProbeGate {
     })
   }
 
-  onTurnedAway(round: number, obstacle: string): void {
+  onTurnedAway(round: number, obstacle: string, delayMs?: number): void {
     if (round !== this.#round) return
     this.#round++
     this.obstacle = obstacle
     this.#permits = 0
     this.#nextPermits = 1
     this.#timer?.cancel()
-    this.#timer = this.#platform.clock.setTimer(this.#backoff.nextDelayMs(), () => this.#grantPermits())
+    this.#timer = this.#platform.clock.setTimer(delayMs ?? this.#backoff.nextDelayMs(), () =>
+      this.#grantPermits(),
+    )
   }
 
   onAnswered(round: number): void {

@@ -8,6 +8,7 @@ import { serveUntilHandover } from './handover.ts'
 import { senderOf } from './leader-address.ts'
 import type { ServicePaths } from './ready-candidates.ts'
 import type { ServiceLeadOptions } from './service.ts'
+import { HANDING_OVER_HEADER } from './term-route.ts'
 import type { Term, Work } from './term.ts'
 
 /**
@@ -102,9 +103,13 @@ export class ServiceLeader {
   async admit<Result>(work: (leadership: Leadership) => Result | Promise<Result>): Promise<Result> {
     if (typeof work !== 'function') throw new UsageError('asLeader needs a function')
     const term = this.#term
-    if (term?.isAdmitting !== true)
-      throw new NotLeaderError(this.#name, this.candidacy && senderOf(this.#path, this.candidacy.address))
-    return term.track(() => work(term.leadership))
+    if (term?.isAdmitting === true) return term.track(() => work(term.leadership))
+    const error = new NotLeaderError(
+      this.#name,
+      this.candidacy && senderOf(this.#path, this.candidacy.address),
+    )
+    if (term?.isQuiescing === true) Object.assign(error.headers, { [HANDING_OVER_HEADER]: 'true' })
+    throw error
   }
 
   async #serveTerm(term: Term, work: Work): Promise<void> {

@@ -10,6 +10,9 @@ import { SHED_REQUEST } from './shed-request.ts'
 
 /** Marks the refusal of an owner that cannot load its shard. Such a refusal may last. The value is `again` if the previous owner has failed too. */
 export const NOT_LOADED_HEADER = 'conclave-not-loaded'
+/** Asks callers to wait for the next leader instead of probing, because this process may exit with its term. */
+export const HANDING_OVER_HEADER = 'conclave-handing-over'
+const HANDOVER_PROBE_DELAY_MS = 3_000
 
 /** The leader of a service, or the owner of a shard. */
 export interface Holder {
@@ -34,7 +37,12 @@ export interface Destination {
 
 type AttemptResult =
   | { readonly response: Response }
-  | { readonly response?: undefined; readonly obstacle: string; readonly wasDelivered: boolean }
+  | {
+      readonly response?: undefined
+      readonly obstacle: string
+      readonly wasDelivered: boolean
+      readonly probeDelayMs?: number
+    }
 
 /** Sends requests to whoever holds one leadership or one shard, and waits while nobody does. */
 export class TermRoute {
@@ -112,7 +120,7 @@ export class TermRoute {
         obstacle = () => this.#explain(result.obstacle)
         // A connection that breaks may be the fault of this request, so the other calls continue.
         if (result.wasDelivered) await this.#untilChanged(backoff.nextDelayMs(), signal)
-        else gate.onTurnedAway(round, result.obstacle)
+        else gate.onTurnedAway(round, result.obstacle, result.probeDelayMs)
       }
       throw this.#failure.error
     } catch (error) {
@@ -157,7 +165,11 @@ export class TermRoute {
     response.body?.cancel().catch(() => {})
     if (response.headers.get(NOT_LOADED_HEADER) === 'again') this.#shedIfDraining()
     const obstacle = response.headers.has(NOT_LOADED_HEADER) ? this.#notLoaded : to.whenDeclined
-    return { obstacle, wasDelivered: false }
+    return {
+      obstacle,
+      wasDelivered: false,
+      ...(response.headers.has(HANDING_OVER_HEADER) && { probeDelayMs: HANDOVER_PROBE_DELAY_MS }),
+    }
   }
 
   async #untilChanged(maxMs: number | undefined, signal: AbortSignal | undefined): Promise<void> {

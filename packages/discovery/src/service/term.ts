@@ -1,7 +1,10 @@
 import { shutdownOf, type ZooKeeper } from '@conclave/client'
-import { deferred, orAborted } from '@conclave/core'
+import { abortAfter, deferred, orAborted, sleep } from '@conclave/core'
 import { LeaseEndedError, type Leadership, type Lease } from '@conclave/recipes'
 import { NotLeaderError, ServiceUnavailableError } from '../errors.ts'
+
+/** How long a busy term keeps declining, so that the last responses get written, and its callers stop calling. */
+const QUIET_PERIOD_MS = 200
 
 export type Work<L extends Lease = Leadership> = (leadership: L) => unknown
 
@@ -10,12 +13,15 @@ export class Term<L extends Lease = Leadership> {
   readonly leadership: L
   /** The election, or the lock of the shard. */
   readonly path: string
+  /** Set by `quiesce`. */
+  isQuiescing = false
   readonly #zk: ZooKeeper
   /** Aborts when the term admits no more requests. */
   readonly #ending = new AbortController()
   readonly #requests = new Set<Promise<unknown>>()
   readonly #finished = deferred()
   readonly #endListeners = new Set<() => void>()
+  #usedAtMs = -Infinity
 
   constructor(zk: ZooKeeper, path: string, leadership: L) {
     this.#zk = zk
@@ -27,7 +33,7 @@ export class Term<L extends Lease = Leadership> {
   }
 
   get isAdmitting(): boolean {
-    return !this.#ending.signal.aborted && this.leadership.isHeld()
+    return !this.isQuiescing && !this.#ending.signal.aborted && this.leadership.isHeld()
   }
 
   /** Calls the listener when the term admits no more requests, or at once if it has ended. Returns a function that removes the listener. */
@@ -72,6 +78,7 @@ export class Term<L extends Lease = Leadership> {
         cause,
       })
     } finally {
+      this.#usedAtMs = this.#zk.platform.clock.nowMs()
       this.#requests.delete(finished.promise)
       finished.resolve()
     }
@@ -80,6 +87,15 @@ export class Term<L extends Lease = Leadership> {
   /** Declines new requests, and aborts the signal of the work. The admitted requests keep their leadership. */
   end(reason: 'closed' | 'released'): void {
     this.#ending.abort(new LeaseEndedError(`the leadership of ${this.path}`, reason))
+  }
+
+  /** Declines new requests, and lets the admitted requests answer while the work continues. Call `drain` next. */
+  async quiesce(timeoutMs: number): Promise<void> {
+    const { clock } = this.#zk.platform
+    this.isQuiescing = true
+    if (clock.nowMs() - this.#usedAtMs > timeoutMs && this.#requests.size === 0) return
+    await orAborted(Promise.all(this.#requests), abortAfter(clock, timeoutMs)).catch(() => {})
+    await sleep(clock, QUIET_PERIOD_MS)
   }
 
   /** Ends the term. Resolves when it has finished, or after `timeoutMs`. */

@@ -1,4 +1,4 @@
-import type { Endpoint } from '@conclave/core'
+import { deferred, type Deferred, type Endpoint } from '@conclave/core'
 import { ConnectionPool } from './connection-pool.ts'
 import { FailurePenalty, PenaltyDuration } from './failure-penalty.ts'
 import type { BackendEvent } from './messages.ts'
@@ -16,6 +16,8 @@ export interface BackendSettings {
 }
 
 export interface OpenRequest {
+  /** A WebSocket or an event stream. */
+  readonly isEndless?: boolean
   /** Ends the request if it would never end by itself. */
   onDrain(): void
 }
@@ -42,6 +44,7 @@ export class Backend {
   readonly #settings: BackendSettings
   readonly #penaltyDuration: PenaltyDuration
   #pending = 0
+  #settled: Deferred<void> | undefined
   #onDrained: (() => void) | undefined
   #isRouted = false
   #isCrowded = false
@@ -110,6 +113,21 @@ export class Backend {
     }
     if (entry.pendingSince !== undefined) this.#endPending(entry)
     if (this.isIdle) this.#onDrained?.()
+    this.checkSettled()
+  }
+
+  /** Resolves when only endless requests are open. */
+  settle(): Promise<void> {
+    const { promise } = (this.#settled ??= deferred())
+    this.checkSettled()
+    return promise
+  }
+
+  /** Call it when a request has become endless. */
+  checkSettled(): void {
+    if (this.#settled === undefined || !this.#open.every(({ request }) => request.isEndless)) return
+    this.#settled.resolve()
+    this.#settled = undefined
   }
 
   async drain(): Promise<void> {
@@ -176,8 +194,9 @@ export class Backends {
     return backend
   }
 
-  async drain(port: number): Promise<void> {
+  async drain(port: number, keepsStreams = false): Promise<void> {
     const backend = this.#byPort.get(port)
+    if (keepsStreams) return backend?.settle()
     this.#byPort.delete(port)
     await backend?.drain()
   }

@@ -66,6 +66,10 @@ export class ForwardedRequest implements OpenRequest, ConnectionUser {
     this.#send(backend)
   }
 
+  get isEndless(): boolean {
+    return this.#endStream !== undefined
+  }
+
   onDrain(): void {
     this.#endStream?.()
   }
@@ -207,6 +211,7 @@ export class ForwardedRequest implements OpenRequest, ConnectionUser {
 
   #endAtDrain(end: () => void): void {
     this.#endStream = end
+    this.#entry!.backend.checkSettled()
     if (this.#entry!.backend.isDraining) end()
   }
 

@@ -19,7 +19,7 @@ export type ToProxy =
       readonly standby?: Endpoint | undefined
     }
   | { readonly type: 'connection'; readonly isConnected: boolean }
-  | { readonly type: 'drain'; readonly id: number; readonly port: number }
+  | { readonly type: 'drain'; readonly id: number; readonly port: number; readonly keepsStreams: boolean }
   | { readonly type: 'listen' }
   | { readonly type: 'stopListening'; readonly id: number }
   /** Comes last. The port cuts its connections, and reports its last failures. */

@@ -74,8 +74,8 @@ class PortHandle implements StablePort, ThreadUser {
     this.#send(this.#connection)
   }
 
-  drain(port: number): Promise<void> {
-    return this.#ask({ type: 'drain', id: this.#nextId++, port })
+  drain(port: number, keepsStreams = false): Promise<void> {
+    return this.#ask({ type: 'drain', id: this.#nextId++, port, keepsStreams })
   }
 
   stopListening(): Promise<void> {

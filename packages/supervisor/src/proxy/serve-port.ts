@@ -71,7 +71,9 @@ export function servePort(
         check.isConnected = message.isConnected
         return
       case 'drain':
-        void backends.drain(message.port).then(() => send({ type: 'done', id: message.id }))
+        void backends
+          .drain(message.port, message.keepsStreams)
+          .then(() => send({ type: 'done', id: message.id }))
         return
       case 'listen':
         return listen()

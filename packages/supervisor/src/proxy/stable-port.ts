@@ -34,8 +34,8 @@ export interface StablePort {
   route(replicas: readonly Endpoint[], standby?: Endpoint): void
   /** Says whether the agent reaches its servers. See `connectedPath`. */
   setConnected?(isConnected: boolean): void
-  /** Resolves when the replica on this port has no open request. Take the replica out of the routes first. */
-  drain(port: number): Promise<void>
+  /** Resolves when the replica on this port has no open request, or only streams with `keepsStreams`. Take the replica out of the routes first. */
+  drain(port: number, keepsStreams?: boolean): Promise<void>
   /**
    * Refuses new connections and ends keep-alive. Resolves within 2 s, once no connection can bring another request, or at
    * `resumeListening`. Keep the replicas routed until then. Open requests continue.
