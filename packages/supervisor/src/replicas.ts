@@ -47,6 +47,7 @@ export class Replicas {
     const {
       name,
       listen,
+      leaderTrial,
       failOpen = false,
       rollback = false,
       startOffline,
@@ -60,6 +61,7 @@ export class Replicas {
         isCommand: isCommand(options.options),
         hasStablePort: listen !== undefined,
         maxReplicas: options.ports.count,
+        leaderTrial,
         failOpen,
         rollback,
         startOffline,

@@ -1,7 +1,8 @@
 // Restarts of a leader under traffic. Either version may exit when the lead moves.
 
 import { eventually, freePort } from '@conclave/testing'
-import { programsOf, type Stage } from '../stage.ts'
+import { expect, test } from 'vitest'
+import { programsOf, Stage } from '../stage.ts'
 
 const shop = (work: string): string => `
 import { once } from 'node:events'
@@ -80,3 +81,14 @@ for (const [replicas, method] of [
 programsOf('0.7.0')('forwards to a leader that exits after its term', { both: [0, 200] }, stage =>
   restart(stage, 2, 'POST', [EXITS_AFTER_TERM, EXITS_AFTER_TERM], { path: '/forward/admitted' }),
 )
+
+test.each([
+  ['off', [EXITS_AFTER_TERM, EXITS_AFTER_TERM], '/forward/plain', 0],
+  ['serve', ['', 'process.exit(1)'], '/', 1],
+])('--leader-trial %s fails no POST of a single replica', async (mode, works, path, code) => {
+  await using stage = new Stage()
+  expect(await restart(stage, 1, 'POST', works, { path, flags: `--leader-trial ${mode} ` })).toEqual([
+    code,
+    200,
+  ])
+})

@@ -44,6 +44,11 @@ export interface AgentSettings extends ClusterOptions {
    */
   readonly failOpen?: boolean | undefined
   /**
+   * What an old leader does while a restart tries its successor as leader. `drain`, the default: it gets no requests from the
+   * stable port. `serve`: it keeps getting them. `off`: there is no such trial, so it leads until its shutdown.
+   */
+  readonly leaderTrial?: 'drain' | 'serve' | 'off' | undefined
+  /**
    * Pins the release of a `command`: the real path of the working folder, and the variables. Healing and scaling then use the last
    * good release. A restart takes the release on disk, and every host rolls back unless all hosts pass. Default `false`.
    */
@@ -89,6 +94,7 @@ const OPTIONS: OptionNames<AgentOptions & CommandAgentOptions> = {
   graceMs: true,
   healing: true,
   health: true,
+  leaderTrial: true,
   failOpen: true,
   rollback: true,
   startOffline: true,
@@ -141,6 +147,8 @@ export function checkAgentOptions(options: Partial<AgentOptions & CommandAgentOp
     throw new UsageError('startOffline must be true or false')
   if (options.startOffline === true && command === undefined)
     throw new UsageError("startOffline needs `command`, such as ['node', 'app.js'], instead of `program`")
+  if (![undefined, 'drain', 'serve', 'off'].includes(options.leaderTrial))
+    throw new UsageError("leaderTrial must be 'drain', 'serve' or 'off'")
   if (health !== undefined && typeof health !== 'function')
     throw new UsageError('health must be a function that returns the checks of a replica')
   if (ports !== undefined && !(ports[0] >= 1 && ports[0] <= ports[1] && ports[1] <= 65_535))

@@ -27,6 +27,13 @@ export interface RelieveEffect {
 
 type TrialEffect = HandOverEffect | RelieveEffect
 
+interface TrialSettings {
+  readonly trialMs: number
+  /** Limits the old leader's drain and handover. */
+  readonly timeoutMs: number
+  readonly drains: boolean
+}
+
 export class LeaderTrial {
   /** Set if an election was not tried. */
   warning: string | undefined
@@ -34,21 +41,15 @@ export class LeaderTrial {
   wakeAtMs: number | undefined
   readonly #old: ReplicaView
   readonly #next: ReplicaView
-  readonly #times: { readonly trialMs: number; readonly timeoutMs: number }
+  readonly #settings: TrialSettings
   #phase: 'queueing' | 'draining' | 'handingOver' | 'leading' = 'queueing'
   /** The elections that the successor has yet to win. */
   #awaited: readonly string[] = []
 
-  /** `timeoutMs` limits the old leader's drain and handover. */
-  constructor(
-    old: ReplicaView,
-    next: ReplicaView,
-    times: { readonly trialMs: number; readonly timeoutMs: number },
-    nowMs: number,
-  ) {
+  constructor(old: ReplicaView, next: ReplicaView, settings: TrialSettings, nowMs: number) {
     this.#old = old
     this.#next = next
-    this.#times = times
+    this.#settings = settings
     this.wakeAtMs = nowMs + CANDIDACY_TIMEOUT_MS
   }
 
@@ -83,7 +84,7 @@ export class LeaderTrial {
       else return [{ type: 'handOver', replica: this.#old, election, to }]
       return []
     })
-    if (effects.length > 0 && this.#phase === 'queueing') {
+    if (effects.length > 0 && this.#phase === 'queueing' && this.#settings.drains) {
       this.#phase = 'draining'
       // The old replica's machine limits the drain.
       this.wakeAtMs = Infinity
@@ -91,7 +92,7 @@ export class LeaderTrial {
     }
     this.#awaited = effects.map(({ election }) => election)
     this.#phase = effects.length === 0 ? 'leading' : 'handingOver'
-    this.wakeAtMs = effects.length === 0 ? undefined : nowMs + this.#times.timeoutMs
+    this.wakeAtMs = effects.length === 0 ? undefined : nowMs + this.#settings.timeoutMs
     return effects
   }
 
@@ -106,7 +107,7 @@ export class LeaderTrial {
     })
     if (this.#awaited.length > 0) return
     this.#phase = 'leading'
-    this.wakeAtMs = nowMs + Math.max(this.#times.trialMs, MIN_LEADER_TRIAL_MS)
+    this.wakeAtMs = nowMs + Math.max(this.#settings.trialMs, MIN_LEADER_TRIAL_MS)
   }
 
   #skip(election: string, reason: string): void {

@@ -200,12 +200,17 @@ export class Replacement {
     if (
       trial.leaderTrial === undefined &&
       this.#plan.cause === 'restart' &&
+      this.#table.settings.leaderTrial !== 'off' &&
       present.reports.leads.length > 0
     ) {
       trial.leaderTrial = new LeaderTrial(
         present,
         next,
-        { trialMs: this.#plan.trialMs, timeoutMs: this.#timeoutMs },
+        {
+          trialMs: this.#plan.trialMs,
+          timeoutMs: this.#timeoutMs,
+          drains: this.#table.settings.leaderTrial !== 'serve',
+        },
         nowMs,
       )
       return []

@@ -5,6 +5,8 @@ export interface SupervisorSettings {
   /** `false`: the program is a module with an IPC channel. */
   readonly isCommand: boolean
   readonly hasStablePort: boolean
+  /** See `AgentSettings.leaderTrial`. */
+  readonly leaderTrial?: 'drain' | 'serve' | 'off' | undefined
   /** See `AgentSettings.failOpen`. */
   readonly failOpen: boolean
   /** See `AgentSettings.rollback`. */

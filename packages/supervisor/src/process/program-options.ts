@@ -11,6 +11,7 @@ export type ProgramOptions = (NodeProgram | NodeCommand) & {
   readonly graceMs?: number | undefined
   readonly healing?: HealerOptions | undefined
   readonly health?: ((replica: CheckedReplica) => HealthOptions | Promise<HealthOptions>) | undefined
+  readonly leaderTrial?: 'drain' | 'serve' | 'off' | undefined
   readonly failOpen?: boolean | undefined
   readonly rollback?: boolean | undefined
   readonly startOffline?: boolean | undefined

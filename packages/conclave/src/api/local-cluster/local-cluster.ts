@@ -100,6 +100,7 @@ export interface LocalAgentOptions
     Pick<
       AgentSettings,
       | 'healing'
+      | 'leaderTrial'
       | 'failOpen'
       | 'rollback'
       | 'startOffline'
@@ -279,6 +280,7 @@ export async function createLocalAgent(options: LocalAgentOptions): Promise<Loca
     },
     sessionTimeoutMs: options.sessionTimeoutMs ?? config.sessionTimeoutMs,
     healing: options.healing,
+    leaderTrial: options.leaderTrial,
     failOpen: options.failOpen,
     rollback: options.rollback,
     startOffline: options.startOffline,

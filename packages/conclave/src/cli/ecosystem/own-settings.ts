@@ -20,6 +20,7 @@ const NAMES: readonly (keyof ProgramValues)[] = [
   'drainTimeout',
   'maxMemory',
   'overlap',
+  'leaderTrial',
   'failOpen',
   'rollback',
 ]

@@ -11,6 +11,7 @@ export interface ProgramValues
   readonly startTimeout?: number
   readonly freezeTimeout?: number
   readonly overlap: boolean
+  readonly leaderTrial?: LocalAgentOptions['leaderTrial']
   readonly failOpen?: boolean
   readonly rollback?: boolean
 }
@@ -26,6 +27,7 @@ export function agentOptionsOf(
     maxMemoryBytes: maxMemory && Math.ceil(maxMemory * 2 ** 20),
     healing: definedOf({ startTimeoutMs: values.startTimeout, maxSilenceMs: values.freezeTimeout }),
     overlap: values.overlap === false ? false : undefined,
+    leaderTrial: values.leaderTrial,
     failOpen: values.failOpen,
     rollback: values.rollback,
     ports: ports?.[0] === 0 ? undefined : ports,

@@ -63,6 +63,12 @@ export function upCommand(): Command {
         'replace a replica that is frozen for this long (default: 20s)',
       ).argParser(positiveDuration),
     )
+    .addOption(
+      new Option(
+        '--leader-trial <mode>',
+        "while a restart tries the new version as leader, drain the old leader or let it serve; 'off' skips the trial (default: drain)",
+      ).choices(['drain', 'serve', 'off']),
+    )
     .option(
       '--fail-open',
       'while no replica passes --check, keep the failing replicas and send them requests',
