@@ -11,7 +11,7 @@ import {
 } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { eventually, TestProcess } from '@conclave/testing'
-import { expect } from 'vitest'
+import { expect, onTestFinished } from 'vitest'
 import { root } from '../../architecture/repository.ts'
 import { runProcess, type Ended } from '../../support/conclave.ts'
 
@@ -45,6 +45,8 @@ export class SystemdMachine implements AsyncDisposable {
     execFileSync('install', ['-D', realpathSync(process.execPath), this.pathOf('/usr/local/bin/node')])
     // At a first boot, systemd would ask questions, and enable every unit.
     this.write({ '/etc/machine-id': `${this.#id}\n` })
+    // A test that times out never reaches its own disposal, and systemd outlives a killed nspawn.
+    onTestFinished(async () => void (this.#container?.isRunning && (await this.switchOff())))
   }
 
   pathOf(path: string): string {
