@@ -27,6 +27,7 @@ const PROGRAMS = {
   shards: 'shards/main',
   startup: 'search/startup',
   steps: 'steps/main',
+  topics: 'topics/main',
 }
 const WITH_APACHE_ZOOKEEPER = [
   'cluster',
@@ -58,6 +59,7 @@ else {
   run([process.execPath, 'scripts/ensure.mjs'])
   const needs = WITH_APACHE_ZOOKEEPER.includes(name) ? ['apache-zookeeper', 'curator-and-kazoo'] : []
   if (name === 'shards') needs.push('pg', 'postgres')
+  if (name === 'topics') needs.push('redis', 'bullmq')
   await provideNeeds(needs.filter(need => missingNeedsOf([need]).length === 0))
   run([process.execPath, `bench/dist/${PROGRAMS[name]}.js`, ...args])
 }

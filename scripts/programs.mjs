@@ -78,6 +78,10 @@ export const PROGRAMS = {
   rabbitmq: { conda: ['rabbitmq-server'] },
   redis: { debian: ['redis-server'], isForTests: true },
   seaweedfs: { conda: ['seaweedfs'], isForTests: true },
+  'socket-io': {
+    npm: ['socket.io@4.8.4', 'socket.io-adapter@2.5.9', 'socket.io-client@4.8.4'],
+    isForTests: true,
+  },
   temporal: { conda: ['temporalio-cli'] },
   traefik: { conda: ['traefik'], isForTests: true },
   vault: { conda: ['vault'], isForTests: true },

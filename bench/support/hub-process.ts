@@ -1,5 +1,7 @@
-import { execFileSync } from 'node:child_process'
+import { execFile, execFileSync } from 'node:child_process'
+import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
 import { eventually, freePort, temporaryFolder, TestProcess } from '@conclave/testing'
 import { THIS_BUILD, type Build } from '../cluster/builds.ts'
 
@@ -13,6 +15,9 @@ export interface HubProcess extends AsyncDisposable {
   readonly pid: number
   /** Kills the hub, and resolves when the next one serves. */
   restart(whileDown?: () => Promise<unknown>): Promise<void>
+  backUp(): Promise<unknown>
+  /** Kills the hub, deletes its data, and starts it from the last `backUp`. */
+  restore(): Promise<void>
 }
 
 /** Runs `conclave hub` with its defaults. */
@@ -28,10 +33,12 @@ export async function startHubProcess(
   const env = Object.fromEntries(
     [...made.matchAll(/^(\w+)=(.*)/gm)].map(([, name, value]) => [name!, value!]),
   )
-  const start = async (): Promise<TestProcess> => {
-    const args = ['hub', '--data', folder.path, '--port', String(port), '--dashboard-port', '0']
+  const [data, backup] = [join(folder.path, 'data'), join(folder.path, 'hub.backup')]
+  const start = async (...flags: string[]): Promise<TestProcess> => {
+    const args = ['hub', '--data', data, '--port', String(port), '--dashboard-port', '0', ...flags]
     const hub = new TestProcess(process.execPath, [...SHIPPED_FLAGS, ...execArgv, bin, ...args], { env })
-    await eventually(() => hub.stderr.includes('The hub serves'), { what: 'the start of the hub' })
+    await eventually(() => hub.stderr.includes('The hub serves') || !hub.isRunning, { what: 'the start of the hub' })
+    if (!hub.isRunning) throw new Error(`the hub has exited: ${hub.stderr}`)
     return hub
   }
   let hub = await start()
@@ -45,6 +52,13 @@ export async function startHubProcess(
       await hub.kill()
       await whileDown?.()
       hub = await start()
+    },
+    backUp: () =>
+      promisify(execFile)(process.execPath, [bin, 'backup', backup, '--connect', env['CONCLAVE_OPERATOR']!]),
+    async restore() {
+      await hub.kill()
+      await rm(data, { recursive: true })
+      hub = await start('--restore', backup)
     },
     async [Symbol.asyncDispose]() {
       await hub.terminate()

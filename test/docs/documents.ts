@@ -43,6 +43,7 @@ export const WITH_COMMANDS = [
   'docs/recipes/schedule.md',
   'docs/recipes/semaphore.md',
   'docs/recipes/shared-value.md',
+  'docs/recipes/topics.md',
   'docs/recipes/ttl-locks.md',
   'docs/reference/rules/recovery.md',
 ]

@@ -45,6 +45,7 @@ export function usesOfCommands(dataFolder: string): Readonly<Record<string, Use>
     elect: { args: ['/election', ...echo], says: ran },
     schedule: { args: ['* * * * * *', '/schedule', ...echo], says: ran, isEndless: true },
     services: { args: ['register', 'web', '--port', '80', ...echo], says: ran },
+    topics: { args: ['list', '--json'], says: /\[/ },
     config: { args: ['list', '--json'], says: /[[{]/ },
     zk: { args: ['ls', '/'], says: /conclave/ },
     downgrade: { args: ['0.4.0'], says: /is ready/ },

@@ -27,6 +27,7 @@ export {
   type CallOptions,
   type Cluster,
   type ClusterConnection,
+  type ClusterWithTopics,
   type ClusterNode,
   type ClusterOptions,
   type ClusterStatus,
@@ -133,6 +134,9 @@ export { Stat } from '@conclave/protocol'
 export {
   Barrier,
   Config,
+  type Subscription,
+  Topic,
+  TopicError,
   Counter,
   FencedOffError,
   GroupMembership,

@@ -6,6 +6,7 @@ import { readElections, type ElectionState } from './elections/read-election.ts'
 import { inOrder } from './queue/contenders.ts'
 import { isReader } from './read-write-lock.ts'
 import { SERVICE_SHARDS_ROOT } from './recipe-path.ts'
+import { isBatchFolder } from './topics/topic-format.ts'
 import { holderPath, isTtlLock, readHolder, waitersAmong } from './ttl-locks/lock-znodes.ts'
 import { limitedCall, limitsOf, WAIT_OPTIONS, type WaitOptions } from './wait.ts'
 
@@ -111,7 +112,7 @@ export async function locksAndElections(
   const graph = await readGraph(
     zk,
     root,
-    { skip: path => path === SERVICE_SHARDS_ROOT && path !== root },
+    { skip: path => (path === SERVICE_SHARDS_ROOT || isBatchFolder(path)) && path !== root },
     path => paths.push(path),
   )
   return { ...graph, elections: await readElections(zk, paths) }

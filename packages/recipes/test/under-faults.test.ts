@@ -5,6 +5,7 @@ import { LeaderElection, Lock, Semaphore, type Lease } from '@conclave/recipes'
 import { runWithFaults, type FaultRunBehaviour } from '@conclave/testing'
 import { describe, expect, test } from 'vitest'
 import { seeds } from '../../../test/support/seeds.ts'
+import { broadcasting } from './support/broadcasting.ts'
 import { caching, NODE, TREE } from './support/caching.ts'
 import { configChanges } from './support/config-changes.ts'
 import { COUNTER, counting, SHARED_VALUE } from './support/counting.ts'
@@ -51,6 +52,7 @@ const RECIPES: Readonly<Record<string, () => FaultRunBehaviour>> = {
   PersistentNode: stayingRegistered,
   Schedule: scheduling,
   SharedValue: () => counting(SHARED_VALUE),
+  Topic: broadcasting,
   TreeCache: () => caching(TREE),
   TtlLocks: lockingWithTtl,
 }
@@ -63,9 +65,9 @@ test.each(Object.entries(RECIPES))(
   3_600_000,
 )
 
-/** The recipes that give leases. */
+/** The recipes that give leases, or that a stale server could mislead. */
 const EXCLUSIVE = Object.entries(RECIPES).filter(([name]) =>
-  /Election|Lock|lockAll|Semaphore|Partitioner|Schedule|FencedFolder/.test(name),
+  /Election|Lock|lockAll|Semaphore|Partitioner|Schedule|FencedFolder|Topic/.test(name),
 )
 
 test.each(EXCLUSIVE)(

@@ -1,8 +1,9 @@
 // The compiler checks this file. Nothing runs it.
 
-import type { ClusterConnection } from '@conclave/cluster'
+import type { ClusterConnection, ClusterNode, ClusterWithTopics } from '@conclave/cluster'
 import type { Service, ShardedService } from '@conclave/discovery'
 import { expectTypeOf } from 'vitest'
+import { z } from 'zod'
 
 declare const cluster: ClusterConnection
 const unused = (): never => {
@@ -40,3 +41,13 @@ expectTypeOf(shards.asOwner('room', async ({ fencingToken }) => fencingToken)).t
 >()
 // @ts-expect-error -- a key is a string
 void rooms.fetchOwner(42, '/')
+
+declare const node: ClusterNode
+declare const withTopics: ClusterWithTopics
+export const withoutTopics: ClusterNode = { ...node, cluster: cluster as Omit<ClusterWithTopics, 'topic'> }
+const prices = withTopics.topic('prices', { schema: z.string().transform(Number) })
+void prices.subscribe(price => expectTypeOf(price).toEqualTypeOf<number>(), { onMissed() {} })
+// @ts-expect-error -- a publisher passes the schema's input
+void prices.publish(42)
+// @ts-expect-error -- onMissed is required
+void prices.subscribe(() => {}, {})

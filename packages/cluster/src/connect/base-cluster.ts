@@ -12,10 +12,12 @@ import {
   Lock,
   recipePath,
   withSignal,
+  Topic,
   type ConfigOptions,
   type LeaderElection,
   type LeaderElectionOptions,
   type LockOptions,
+  type TopicOptions,
 } from '@conclave/recipes'
 import { resolveCall, type CallOptions } from '../calls/call-options.ts'
 import type { CallRequest } from '../calls/caller.ts'
@@ -197,6 +199,10 @@ export abstract class BaseCluster<Tasks> {
 
   config<Value, Input>(name: string, options?: ConfigOptions<Value, Input>): Config<Value, Input> {
     return new Config(this.zk, recipePath('configuration', name), options)
+  }
+
+  topic<Message, Input>(name: string, options?: TopicOptions<Message, Input>): Topic<Message, Input> {
+    return new Topic(this.zk, name, options)
   }
 
   service(name: string, options?: ServiceOptions): ShardedService {

@@ -6,6 +6,8 @@ import type {
   LeaderElectionOptions,
   Lock,
   LockOptions,
+  Topic,
+  TopicOptions,
 } from '@conclave/recipes'
 import type { AnyTaskModule } from '../base/tasks/task.ts'
 import type {
@@ -18,7 +20,7 @@ import type { Queue, QueueOptions } from '../queues/client/queue.ts'
 import type { Cluster } from './cluster.ts'
 
 /**
- * What `connectCluster` returns: a `Cluster` with locks, elections, configuration and services on the same connection.
+ * A `Cluster` with locks, elections, configuration and services on the same connection.
  * A name that starts with a slash is a znode path. All clusters on the same servers share these names.
  * These methods send no request, and throw `UsageError`.
  */
@@ -64,4 +66,17 @@ export interface ClusterConnection<Tasks = AnyTaskModule> extends Cluster<Tasks>
     name: string,
     options?: ServiceOptions,
   ): Service | NoInfer<Result>
+}
+
+/** What `connectCluster` returns. It is a separate type, so that a stub of `ClusterConnection` needs no `topic`. */
+export interface ClusterWithTopics<Tasks = AnyTaskModule> extends ClusterConnection<Tasks> {
+  /**
+   * The topic at `/topics/NAME`, which broadcasts messages to all subscribers.
+   *
+   * @example await cluster.topic('products').publish({ id: 'tea' })
+   */
+  topic<Message = unknown, Input = Message>(
+    name: string,
+    options?: TopicOptions<Message, Input>,
+  ): Topic<Message, Input>
 }

@@ -19,7 +19,7 @@ import {
 import type { ServiceDescription } from '@conclave/discovery'
 import { limited } from '@conclave/recipes'
 import { agentChannel, tellAgent } from '../agent/agent-channel.ts'
-import type { ClusterConnection } from '../connect/cluster-connection.ts'
+import type { ClusterWithTopics } from '../connect/cluster-connection.ts'
 import { WORKERS_SERVICE } from '../base/znodes/layout.ts'
 import type { ClusterNode, RoleChange } from './worker/cluster-node.ts'
 import { partitionerOf } from '../partitions/node-partitions.ts'
@@ -56,7 +56,9 @@ export async function startMember<Tasks, Kind extends Membership<Tasks>>(
 }
 
 /** The life of a node, from its start to its drain. Its `Membership` connects it with the cluster. */
-export class MemberNode<Tasks, Kind extends Membership<Tasks>> implements ClusterNode<Tasks>, PoolNode {
+export class MemberNode<Tasks, Kind extends Membership<Tasks>>
+  implements ClusterNode<Tasks, ClusterWithTopics<Tasks>>, PoolNode
+{
   readonly membership: Kind
   published: Promise<void> = Promise.resolve()
   readonly #options: ResolvedJoin
@@ -152,7 +154,7 @@ export class MemberNode<Tasks, Kind extends Membership<Tasks>> implements Cluste
     return this.#zk!
   }
 
-  get cluster(): ClusterConnection<Tasks> {
+  get cluster(): ClusterWithTopics<Tasks> {
     return this.membership.cluster!
   }
 

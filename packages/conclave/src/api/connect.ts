@@ -122,7 +122,7 @@ interface DefaultConnect {
  */
 export async function joinCluster<Tasks = cluster.AnyTaskModule>(
   options: WithAnyLogger<WithDefaultConnect<cluster.JoinOptions>>,
-): Promise<cluster.ClusterNode<Tasks>> {
+): Promise<cluster.ClusterNode<Tasks, cluster.ClusterWithTopics<Tasks>>> {
   refuseConnectString('joinCluster', options)
   const tasks = [options.tasks ?? []].flat().map(existingTaskModule)
   const loaders = threadImportsFor(tasks)
@@ -147,7 +147,7 @@ export async function joinCluster<Tasks = cluster.AnyTaskModule>(
  */
 export async function connectCluster<Tasks = cluster.AnyTaskModule>(
   options: WithAnyLogger<WithDefaultConnect<cluster.ConnectClusterOptions>> = {},
-): Promise<cluster.ClusterConnection<Tasks>> {
+): Promise<cluster.ClusterWithTopics<Tasks>> {
   refuseConnectString('connectCluster', options)
   const connect = resolveTarget(options.connect)
   return cluster.connectCluster<Tasks>({

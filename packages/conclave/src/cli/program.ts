@@ -39,6 +39,7 @@ import { startCommand } from './commands/start/command.ts'
 import { stopCommand } from './commands/stop/command.ts'
 import { storeCommand } from './commands/store/command.ts'
 import { serverCommand } from './commands/server/command.ts'
+import { topicsCommand } from './commands/topics/command.ts'
 import { servicesCommand } from './commands/services/command.ts'
 import { snapshotCommand } from './commands/snapshot/command.ts'
 import { statusCommand } from './commands/status/command.ts'
@@ -88,6 +89,7 @@ const COMMANDS: Readonly<Record<string, readonly (() => Command)[]>> = {
     scheduleCommand,
     servicesCommand,
     configCommand,
+    topicsCommand,
   ],
   'ZooKeeper servers:': [
     zkCommand,

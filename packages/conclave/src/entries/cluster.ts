@@ -26,6 +26,7 @@ export {
   type CloseWorkerOptions,
   type Cluster,
   type ClusterConnection,
+  type ClusterWithTopics,
   clusterNames,
   type ClusterNode,
   ClusterObserver,

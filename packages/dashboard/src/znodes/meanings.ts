@@ -21,6 +21,7 @@ const MEANINGS: readonly (readonly [pattern: RegExp, meaning: string])[] = [
     /^\/service-problems(\/|$)/,
     'The running processes that cannot lead a service, or cannot reach its replicas.',
   ],
+  [/^\/topics(\/|$)/, "The recent messages of your topics. 'conclave topics' lists them."],
   [/^\/service-shards(\/|$)/, 'The shards of your services. Services & locks shows their owners.'],
   [/^\/zookeeper(\/|$)/, "The server's own znodes. Nobody can delete them."],
 ]

@@ -1,6 +1,7 @@
 import { readBackupTime, type Cluster } from '@conclave/cluster'
-import type { Clock } from '@conclave/core'
+import { orAborted, type Clock } from '@conclave/core'
 import { readShardSummaries } from '@conclave/discovery'
+import { listTopics } from '@conclave/recipes'
 import type { ClusterMonitor } from '../cluster-monitor.ts'
 import { withoutStepNames } from '../http/figure-views.ts'
 import { HttpError } from '../http/problem.ts'
@@ -10,6 +11,7 @@ import { clusterMetrics } from '../metrics/cluster-metrics.ts'
 import { formatMetrics } from '../metrics/exposition.ts'
 import { queueMetrics } from '../metrics/queue-metrics.ts'
 import { serviceMetrics, shardMetrics } from '../metrics/service-metrics.ts'
+import { topicMetrics } from '../metrics/topic-metrics.ts'
 import { backupMetric, certificateMetric, type Certificates } from '../metrics/upkeep-metrics.ts'
 import { Shared } from '../servers/shared.ts'
 
@@ -29,6 +31,9 @@ export function healthRoutes(
   )
   const shards = new Shared(clock, () =>
     readShardSummaries(zk, AbortSignal.timeout(QUEUES_MS)).catch(() => undefined),
+  )
+  const topics = new Shared(clock, () =>
+    orAborted(listTopics(zk), AbortSignal.timeout(QUEUES_MS)).catch(() => undefined),
   )
   return [
     route({
@@ -51,16 +56,18 @@ export function healthRoutes(
       summary: 'Read the figures in the format of Prometheus',
       returns: 'text/plain',
       async handle({ grant }) {
-        const [stats, backupMs, sharded] = await Promise.all([
+        const [stats, backupMs, sharded, listed] = await Promise.all([
           queues.get(),
           backup.get(),
           zk.state === 'connected' ? shards.get() : undefined,
+          zk.state === 'connected' ? topics.get() : undefined,
           monitor.serviceProblems.refresh(),
         ])
         const metrics = [
           ...clusterMetrics(monitor.view, monitor.figures),
           ...serviceMetrics(monitor.serviceProblems.result),
           ...shardMetrics(sharded),
+          ...topicMetrics(listed),
           ...queueMetrics(stats),
           backupMetric(backupMs, clock.wallMs()),
           certificateMetric(certificates),

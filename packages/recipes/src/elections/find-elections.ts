@@ -3,6 +3,7 @@ import { childPath } from '@conclave/protocol'
 import { isCandidate, isInternalElection } from '../election-rule.ts'
 import { ifReadable } from '../if-readable.ts'
 import { RECIPE_ROOTS } from '../recipe-path.ts'
+import { isBatchFolder } from '../topics/topic-format.ts'
 
 /** The most elections that a search returns. @internal */
 export const MAX_ELECTIONS = 100
@@ -42,7 +43,7 @@ async function search(zk: ZooKeeper, root: string, signal: AbortSignal | undefin
     if (children.some(isCandidate) && !isInternalElection(path)) elections.push(path)
     // A name with `_c_` belongs to a candidate or a lock contender, which has no children.
     const below = children.filter(name => !name.startsWith('_c_')).map(name => childPath(path, name))
-    const wanted = below.filter(child => !SKIPPED.test(child))
+    const wanted = below.filter(child => !SKIPPED.test(child) && !isBatchFolder(child))
     if (wanted.length > 0) folders.push(wanted.sort().slice(0, MAX_ZNODES))
   }
   for (let budget = MAX_ZNODES; budget > 0 && folders.length > 0;) {

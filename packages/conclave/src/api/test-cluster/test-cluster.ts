@@ -3,6 +3,7 @@ import {
   type AnyTaskModule,
   type ClusterConnection,
   type ClusterNode,
+  type ClusterWithTopics,
   type JoinOptions,
 } from '@conclave/cluster'
 import { realClock, UsageError } from '@conclave/core'
@@ -30,13 +31,16 @@ export interface TestClusterOptions extends Omit<JoinOptions, (typeof RESERVED)[
  * A cluster in the test's process. Its waits throw `TimeoutError` after `timeoutMs` of real time, which is 30,000 by default.
  * It keeps the outcomes of tasks, however much time it skips.
  */
-export interface TestCluster<Tasks = AnyTaskModule> extends AsyncDisposable {
+export interface TestCluster<
+  Tasks = AnyTaskModule,
+  Connection = ClusterConnection<Tasks>,
+> extends AsyncDisposable {
   /** Pass this to the code under test. */
-  readonly cluster: ClusterConnection<Tasks>
+  readonly cluster: Connection
   /** For code that calls `connectCluster` or `joinCluster` itself. */
   readonly connect: string
   /** The first leader, and then the workers. */
-  readonly nodes: readonly ClusterNode<Tasks>[]
+  readonly nodes: readonly ClusterNode<Tasks, Connection>[]
   readonly server: InMemoryServer
   /** The time of the queues in milliseconds since 1970. It begins at `Date.now()`, and includes the skipped time. */
   readonly nowMs: number
@@ -65,7 +69,7 @@ export interface TestCluster<Tasks = AnyTaskModule> extends AsyncDisposable {
  */
 export async function testCluster<Tasks = AnyTaskModule>(
   options: TestClusterOptions = {},
-): Promise<TestCluster<Tasks>> {
+): Promise<TestCluster<Tasks, ClusterWithTopics<Tasks>>> {
   const { workers = 1, ...given } = options
   if (!Number.isInteger(workers) || workers < 1)
     throw new UsageError(`workers is ${workers}; it must be a whole number from 1`)
@@ -76,8 +80,8 @@ export async function testCluster<Tasks = AnyTaskModule>(
   const clock = new SkippingClock({ ...realClock, wallMs: () => realClock.wallMs() + fakedMs })
   const server = await inMemoryServer({ maxSessionTimeoutMs: SESSION_TIMEOUT_MS })
   const skipper = new TimeSkipper(clock)
-  const nodes: ClusterNode<Tasks>[] = []
-  let cluster: ClusterConnection<Tasks> | undefined
+  const nodes: ClusterNode<Tasks, ClusterWithTopics<Tasks>>[] = []
+  let cluster: ClusterWithTopics<Tasks> | undefined
   const stop = async (): Promise<void> => {
     skipper.close()
     await cluster?.close({ timeoutMs: options.drainTimeoutMs ?? 0 })

@@ -1,7 +1,7 @@
 import { counterOf, type ZooKeeper } from '@conclave/client'
 import { codeOf } from '@conclave/core'
 import { childPath } from '@conclave/protocol'
-import { renumberedVersion, SERVICE_PROBLEMS_ROOT } from '@conclave/recipes'
+import { isTopic, renumberedVersion, SERVICE_PROBLEMS_ROOT } from '@conclave/recipes'
 import { inParallel } from '../../../base/znodes/in-parallel.ts'
 import { listPaths } from '../../../base/znodes/requests.ts'
 import { untilAnswered } from '../../../base/znodes/until-answered.ts'
@@ -53,6 +53,9 @@ async function readZnode(zk: ZooKeeper, path: string): Promise<FoundZnode> {
     const [{ data, stat }, { acl }] = await Promise.all([zk.getData(path), zk.getAcl(path)])
     if (stat.ephemeralOwner !== 0n) return { kind: 'ephemeral', path }
     const { children } = stat.numChildren === 0 ? { children: [] } : await zk.getChildren(path)
+    const paths = children.map(name => childPath(path, name))
+    // Treat a topic as ephemeral, because only its running subscribers can use its messages.
+    if (isTopic(path, paths)) return { kind: 'ephemeral', path }
     const version = renumberedVersion(path, data, 0n)
     const znode: TreeZnode = {
       path,
@@ -63,7 +66,7 @@ async function readZnode(zk: ZooKeeper, path: string): Promise<FoundZnode> {
       digest: digestOf(version?.data ?? data),
       isVersion: version && true,
     }
-    return { kind: 'persistent', path, znode, data, children: children.map(name => childPath(path, name)) }
+    return { kind: 'persistent', path, znode, data, children: paths }
   } catch (error) {
     if (codeOf(error) === 'NO_NODE') return { kind: 'gone', path }
     if (codeOf(error) === 'NO_AUTH') return { kind: 'hidden', path }

@@ -4,7 +4,7 @@ import { addConnectionOptions, type ConnectionValues } from '../../input/connect
 import { hex } from '../../terminal/output.ts'
 import { printRows } from '../../terminal/print-rows.ts'
 import type { Column } from '../../terminal/table.ts'
-import { withConfigServers } from './options.ts'
+import { withServers } from '../../connecting/with-servers.ts'
 import { reportRejections } from './report-rejections.ts'
 
 interface ListOptions extends ConnectionValues {
@@ -27,7 +27,7 @@ export function listCommand(): Command {
 
 async function list(options: ListOptions, command: Command): Promise<void> {
   const { listConfigs, withRejections } = await import('@conclave/recipes')
-  await withConfigServers(options, command, async zk => {
+  await withServers(options, command, async zk => {
     const configs = await withRejections(zk, (await listConfigs(zk)).configs)
     await printRows(COLUMNS, configs, {
       ...options,

@@ -1,10 +1,9 @@
-import type { ConnectOptions, ZooKeeper } from '@conclave/client'
+import type { ZooKeeper } from '@conclave/client'
 import { ConclaveError } from '@conclave/core'
 import type { Config, StandardSchemaV1 } from '@conclave/recipes'
 import { InvalidArgumentError, Option, type Command } from 'commander'
-import { addConnectionOptions, connectionOf, type ConnectionValues } from '../../input/connection-options.ts'
-import { interruptSignal } from '../../interrupt.ts'
-import { verboseLogger } from '../../input/options.ts'
+import { addConnectionOptions, type ConnectionValues } from '../../input/connection-options.ts'
+import { withServers, type ServerConnection } from '../../connecting/with-servers.ts'
 
 // Helpers that the subcommands of `conclave config` share.
 
@@ -38,36 +37,13 @@ export function noConfig(name: string): ConclaveError {
 /** Connects, and opens the configuration for `use`. */
 export async function withConfig(
   name: string,
-  options: ConfigValues & ConfigConnection,
+  options: ConfigValues & ServerConnection,
   command: Command,
   use: (config: Config, zk: ZooKeeper) => Promise<void>,
 ): Promise<void> {
   const { Config } = await import('@conclave/recipes')
   const schema = await schemaOf(options)
-  await withConfigServers(options, command, zk => use(new Config(zk, name, { schema }), zk))
-}
-
-type ConfigConnection = Pick<ConnectOptions, 'signal' | 'waitForServer'>
-
-/** Connects to the servers for `use`. */
-export async function withConfigServers(
-  values: ConnectionValues & ConfigConnection,
-  command: Command,
-  use: (zk: ZooKeeper) => Promise<void>,
-): Promise<void> {
-  const { ZooKeeper } = await import('../../../api/connect.ts')
-  const { explainConnecting } = await import('../../connecting/explain-connecting.ts')
-  const { signal = interruptSignal(), waitForServer } = values
-  const connection = connectionOf(values)
-  const { connect, ...others } = connection
-  const connecting = ZooKeeper.connect(connect, {
-    ...others,
-    ...verboseLogger(command),
-    signal,
-    waitForServer,
-  })
-  await using zk = await explainConnecting(connection, connecting)
-  await use(zk)
+  await withServers(options, command, zk => use(new Config(zk, name, { schema }), zk))
 }
 
 async function schemaOf({ schema }: ConfigValues): Promise<StandardSchemaV1 | undefined> {

@@ -3,6 +3,7 @@ import { backupSchemas } from './backups.ts'
 import * as cluster from './cluster.ts'
 import { queueSchemas } from './queues.ts'
 import * as servers from './servers.ts'
+import * as topics from './topics.ts'
 import { Store } from './store.ts'
 import { operationSchemas } from './zk.ts'
 
@@ -42,6 +43,8 @@ export const outputSchemas: Readonly<Record<string, z.ZodType>> = {
   'config history': cluster.ConfigValue,
   'config rollback': cluster.ConfigValue,
   'config watch': cluster.ConfigValue,
+  'topics list': topics.Topics,
+  'topics follow': topics.TopicEvent,
   doctor: servers.Examination,
   'server status': servers.ServerStatus,
   'ensemble status': servers.EnsembleStatus,

@@ -1,0 +1,21 @@
+import { z } from 'zod'
+
+const Count = z.int().min(0)
+
+/** `conclave topics list` */
+export const Topics = z.array(
+  z.object({
+    name: z.string(),
+    subscribers: Count,
+    bytes: Count.describe('What the topic counted against the limits at its last trim.'),
+    published: Count,
+    delivered: Count.describe('Summed over all subscribers.'),
+    missed: Count.describe('The calls of `onMissed`.'),
+  }),
+)
+
+/** `conclave topics follow` */
+export const TopicEvent = z.union([
+  z.object({ missed: z.string().describe('`behind`, `reset` or `invalid`.') }),
+  z.object({ message: z.unknown() }),
+])
