@@ -37,7 +37,9 @@ export async function startHubProcess(
   const start = async (...flags: string[]): Promise<TestProcess> => {
     const args = ['hub', '--data', data, '--port', String(port), '--dashboard-port', '0', ...flags]
     const hub = new TestProcess(process.execPath, [...SHIPPED_FLAGS, ...execArgv, bin, ...args], { env })
-    await eventually(() => hub.stderr.includes('The hub serves') || !hub.isRunning, { what: 'the start of the hub' })
+    await eventually(() => hub.stderr.includes('The hub serves') || !hub.isRunning, {
+      what: 'the start of the hub',
+    })
     if (!hub.isRunning) throw new Error(`the hub has exited: ${hub.stderr}`)
     return hub
   }

@@ -1,3 +1,4 @@
+// oxlint-disable-next-line no-restricted-imports -- the delays are the injected faults, and wait for no result
 import { setTimeout as sleep } from 'node:timers/promises'
 import { deferred, shuffle } from '@conclave/core'
 import { eventually, FaultProxy, seededRandom } from '@conclave/testing'

@@ -3,6 +3,7 @@ import { cpSync, statSync } from 'node:fs'
 import { connect as dial, createServer } from 'node:net'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
+// oxlint-disable-next-line no-restricted-imports -- the delays are the injected faults, and wait for no result
 import { setTimeout as sleep } from 'node:timers/promises'
 import { deferred } from '@conclave/core'
 import { ApacheEnsemble, eventually, freePort, temporaryFolder } from '@conclave/testing'

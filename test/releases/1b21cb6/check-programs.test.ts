@@ -70,7 +70,7 @@ program('invalidates that cache from a script that exits at once', { both: undef
   await printed(up, '1 POST /invalidate')
 })
 
-program('sends awaited writes to that replica in order', { both: [...'012345'] }, async stage => {
+program('sends awaited writes to that replica in order', { both: '012345'.split('') }, async stage => {
   const { service, up } = await startWarming(stage)
   for (const price of '012345') await service.fetchAll(`/${price}`, { method: 'PUT' })
   const prices = () => (up.stdout + up.stderr).match(/(?<=1 PUT \/)\d/g)

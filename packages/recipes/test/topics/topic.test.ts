@@ -41,7 +41,7 @@ async function connect({ hooks, schema } = {}) {
   return { zk, process, topic: new Topic(zk, 'news', { schema }) }
 }
 
-async function follow(topic, handler = _message => {}) {
+async function follow(topic, handler = (_message): unknown => undefined) {
   const [seen, lives] = [[], []]
   const subscription = await topic.subscribe(message => (seen.push(message), handler(message)), {
     onMissed: ({ reason }) => seen.push(`!${reason}`),
