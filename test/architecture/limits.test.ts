@@ -19,6 +19,8 @@ const EVENTS = 'cluster/run/recent-logs'
 const SERVER = 'server/server-options'
 const PORT = 'supervisor/proxy/proxy-server'
 const STORE = 'registry/consul/store/key-writes'
+const TOPICS = 'recipes/topics/topic-rules'
+const PUBLISHER = 'recipes/topics/publisher'
 const INLINE = 'cluster/storage/values/value-reference MAX_INLINE_BYTES'
 const SEGMENT = 'cluster/base/znodes/segment MAX_VALUE_BYTES'
 
@@ -162,6 +164,19 @@ const ROWS: Readonly<Record<string, readonly Source[]>> = {
 
   'requests from one address': ['gateway/http/rate-limit PER_SECOND', 'gateway/http/rate-limit BURST'],
   'JSON body size': ['gateway/http/request MAX_JSON_BYTES'],
+  'message size, as JSON': ['recipes/topics/topic-format MAX_MESSAGE_BYTES'],
+  topics: [`${TOPICS} MAX_TOPICS`],
+  'pending messages per client and topic': [
+    `${PUBLISHER} MAX_PENDING_BYTES`,
+    () => valueOf(`${PUBLISHER} MAX_PENDING_BYTES`) / valueOf(`${PUBLISHER} MIN_PENDING_COST`),
+  ],
+  'writes per topic': [`${TOPICS} BATCHES_PER_SECOND`, `${TOPICS} BYTES_PER_SECOND`],
+  'retention per topic': [`${TOPICS} MAX_TOPIC_BYTES`, `${TOPICS} MIN_BATCH_COST`],
+  'retention of all topics': [
+    `${TOPICS} MAX_TOTAL_BYTES`,
+    () => valueOf(`${TOPICS} TRIM_BATCHES`) * valueOf(`${TOPICS} MAX_UNTRIMMED_BATCH_BYTES`),
+  ],
+  'subscribers that read without delay': [`${TOPICS} UNTHROTTLED_SUBSCRIBERS`],
   'a token': ['core/platform/access/token-file MIN_CHARS', 'core/platform/access/followed-files MAX_BYTES'],
   'audit lines that wait for a leader': ['cluster/base/audit/audit-trail MAX_WAITING_LINES'],
   'tasks in one request': ['gateway/contract/queued-tasks MAX_NEW_TASKS'],

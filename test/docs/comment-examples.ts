@@ -7,10 +7,10 @@ const STEP_FUNCTIONS = ['step', 'spawn', 'map', 'sleep', 'waitFor', 'restart']
 
 /** What the examples of doc comments take for granted. */
 const SURROUNDINGS = `
-import type { ClusterConnection, Queue, TaskContext, ZooKeeper } from 'conclave'
+import type { Queue, TaskContext, ZooKeeper } from 'conclave'
 declare global {
   const zk: ZooKeeper
-  const cluster: ClusterConnection
+  const cluster: import('conclave/cluster').ClusterWithTopics
   const server: import('node:http').Server
   const queue: Queue
   const { ${STEP_FUNCTIONS.join(', ')} }: TaskContext

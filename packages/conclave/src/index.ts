@@ -27,7 +27,6 @@ export {
   type CallOptions,
   type Cluster,
   type ClusterConnection,
-  type ClusterWithTopics,
   type ClusterNode,
   type ClusterOptions,
   type ClusterStatus,
@@ -134,9 +133,6 @@ export { Stat } from '@conclave/protocol'
 export {
   Barrier,
   Config,
-  type Subscription,
-  Topic,
-  TopicError,
   Counter,
   FencedOffError,
   GroupMembership,

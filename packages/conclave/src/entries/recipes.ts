@@ -73,7 +73,6 @@ export {
   type SubscribeOptions,
   type Subscription,
   Topic,
-  TopicError,
   type TopicOptions,
   TreeCache,
   type TreeCacheOptions,

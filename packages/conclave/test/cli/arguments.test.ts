@@ -40,6 +40,7 @@ const VALID: Readonly<Record<string, string>> = {
   instance: 'i',
   job: 'j',
   key: 'k',
+  message: '{}',
   name: 'n',
   path: '/p',
   program: 'true',

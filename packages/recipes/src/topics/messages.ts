@@ -1,19 +1,15 @@
 import { messageOf } from '@conclave/core'
 import { describeIssue, type SchemaResult, type StandardSchemaV1 } from '../config/standard-schema.ts'
-import { TopicError } from './topic-error.ts'
+import { topicError } from './topic-error.ts'
 
-/** Throws `TopicError` for a value that `JSON.stringify` would refuse, or silently empty. */
+/** Throws `ConclaveError` for a value that `JSON.stringify` would refuse, or silently empty. */
 export function encodeMessage(topic: string, message: unknown): string {
   try {
     const json = JSON.stringify(message, refuseLoss) as string | undefined
     if (json === undefined) throw new TypeError('it is undefined')
     return json
   } catch (error) {
-    throw new TopicError(
-      topic,
-      'MESSAGE_INVALID',
-      `the message is not JSON: ${messageOf(error).split('\n')[0]}`,
-    )
+    throw topicError(topic, 'invalid', `the message is not JSON: ${messageOf(error).split('\n')[0]}`)
   }
 }
 
@@ -31,13 +27,13 @@ function refuseLoss(this: Readonly<Record<string, unknown>>, key: string, value:
   )
 }
 
-/** Returns the schema's output, or a promise of it if the schema is async. Throws `TopicError`. */
+/** Returns the schema's output, or a promise of it if the schema is async. Throws `ConclaveError`. */
 export function parseMessage(topic: string, schema: StandardSchemaV1, json: unknown): unknown {
   const outputOf = (result: SchemaResult<unknown>): unknown => {
     if (result.issues === undefined) return result.value
-    throw new TopicError(
+    throw topicError(
       topic,
-      'MESSAGE_INVALID',
+      'invalid',
       `the message is invalid: ${result.issues.map(describeIssue).join('; ')}`,
     )
   }

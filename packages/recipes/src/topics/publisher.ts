@@ -4,7 +4,7 @@ import { untilAnswered } from '../until-answered.ts'
 import { orGivenUp } from '../wait.ts'
 import type { Lanes } from './lanes.ts'
 import { LogWriter } from './log-writer.ts'
-import { TopicError } from './topic-error.ts'
+import { topicError } from './topic-error.ts'
 import { MAX_MESSAGE_BYTES } from './topic-format.ts'
 import type { TopicMeter } from './topic-meter.ts'
 import { prefixWithin } from './topic-rules.ts'
@@ -45,15 +45,15 @@ export class Publisher {
     const bytes = Buffer.byteLength(json)
     const cost = Math.max(bytes, MIN_PENDING_COST)
     if (bytes > MAX_MESSAGE_BYTES)
-      throw new TopicError(
+      throw topicError(
         this.#name,
-        'MESSAGE_TOO_LARGE',
+        'tooLarge',
         `the message has ${bytes} bytes, and the limit is ${MAX_MESSAGE_BYTES}; publish an ID instead`,
       )
     if (this.#pendingBytes + cost > MAX_PENDING_BYTES)
-      throw new TopicError(
+      throw topicError(
         this.#name,
-        'OVERLOADED',
+        'overloaded',
         'too many messages are pending; await earlier calls of publish',
       )
     const checked = check()

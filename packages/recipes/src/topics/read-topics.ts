@@ -1,7 +1,7 @@
 import { NoAuthError, NoNodeError, type Stat, type ZooKeeper } from '@conclave/client'
 import { NewerFormatError } from '@conclave/core'
 import { ifReadable } from '../if-readable.ts'
-import { TopicError } from './topic-error.ts'
+import { topicError } from './topic-error.ts'
 import {
   decodeCounts,
   decodeTopicRecord,
@@ -65,10 +65,10 @@ export async function readTopic(
   return { name, record, stat: stored!.stat, ...(isUsable && { log: log.stat }) }
 }
 
-export function foreignError(name: string, path: string): TopicError {
-  return new TopicError(
+export function foreignError(name: string, path: string): Error {
+  return topicError(
     name,
-    'NOT_A_TOPIC',
+    'foreign',
     `${path} belongs to another program; move that znode, or use another topic name`,
   )
 }

@@ -14,7 +14,7 @@ import { untilAnswered } from '../until-answered.ts'
 import type { Lanes } from './lanes.ts'
 import { LogReader, type Gap } from './log-reader.ts'
 import type { MissedMessages, SubscribeOptions, Subscription } from './subscription.ts'
-import { TopicError } from './topic-error.ts'
+import { topicError } from './topic-error.ts'
 import type { TopicMeter } from './topic-meter.ts'
 import { pollIntervalMs } from './topic-rules.ts'
 
@@ -149,7 +149,7 @@ export class Subscriber implements Subscription {
 
   async #deliver(batch: unknown): Promise<void> {
     if (!Array.isArray(batch))
-      return this.#reject(new TopicError(this.#name, 'MESSAGE_INVALID', 'a stored batch is damaged'))
+      return this.#reject(topicError(this.#name, 'invalid', 'a stored batch is damaged'))
     const [{ clock }, { parse, onMessage, meter }] = [this.#zk.platform, this.#options]
     for (const json of batch) {
       if (clock.nowMs() - this.#yieldedAtMs > MAX_BUSY_MS) {

@@ -1,18 +1,13 @@
 import { ConclaveError } from '@conclave/core'
 
-/** A topic has refused a call, and nothing was published. */
-export class TopicError extends ConclaveError {
-  override readonly name = 'TopicError'
-  /** The name of the topic. */
-  readonly topic: string
+const KINDS = {
+  invalid: { code: 'MESSAGE_INVALID' },
+  tooLarge: { code: 'MESSAGE_TOO_LARGE' },
+  overloaded: { code: 'TOPIC_OVERLOADED', retryable: true },
+  tooMany: { code: 'TOO_MANY_TOPICS' },
+  foreign: { code: 'NOT_A_TOPIC' },
+} as const
 
-  constructor(
-    topic: string,
-    code:
-      'MESSAGE_INVALID' | 'MESSAGE_TOO_LARGE' | 'OVERLOADED' | 'TOO_MANY_TOPICS' | 'NOT_A_TOPIC' | 'NO_AUTH',
-    problem: string,
-  ) {
-    super(`topic '${topic}': ${problem}`, { code, retryable: code === 'OVERLOADED' })
-    this.topic = topic
-  }
+export function topicError(topic: string, kind: keyof typeof KINDS, problem: string): ConclaveError {
+  return new ConclaveError(`topic '${topic}': ${problem}`, KINDS[kind])
 }

@@ -2,7 +2,7 @@ import type { Stat, TransactionOp, ZooKeeper } from '@conclave/client'
 import { codeOf } from '@conclave/core'
 import { ifReadable } from '../if-readable.ts'
 import { foreignError, readTopic, readTopics, type StoredTopic } from './read-topics.ts'
-import { TopicError } from './topic-error.ts'
+import { topicError } from './topic-error.ts'
 import { checkTopicName, encodeTopicRecord, FOLDERS, pathOf, RECORD, TOPICS_ROOT } from './topic-format.ts'
 import { MAX_TOPICS } from './topic-rules.ts'
 
@@ -59,7 +59,7 @@ async function checkRoom(zk: ZooKeeper, name: string): Promise<void> {
   if (topics.filter(({ stat }) => stat.czxid < (own?.stat.czxid ?? Infinity)).length < MAX_TOPICS) return
   if (own !== undefined) await remove(zk, own)
   const advice = "put IDs into the messages, or free a topic with 'conclave topics remove'"
-  throw new TopicError(name, 'TOO_MANY_TOPICS', `the servers already have ${MAX_TOPICS} topics; ${advice}`)
+  throw topicError(name, 'tooMany', `the servers already have ${MAX_TOPICS} topics; ${advice}`)
 }
 
 /** Leaves a newer topic of the same name alone. */

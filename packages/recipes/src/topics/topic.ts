@@ -1,4 +1,4 @@
-import { checkDuration, type ZooKeeper } from '@conclave/client'
+import { checkDuration, NoAuthError, type ZooKeeper } from '@conclave/client'
 import { checkOptions, codeOf, UsageError, type OptionNames } from '@conclave/core'
 import type { StandardSchemaV1 } from '../config/standard-schema.ts'
 import { limitedCall, WAIT_OPTIONS, type WaitOptions } from '../wait.ts'
@@ -7,7 +7,6 @@ import { encodeMessage, parseMessage } from './messages.ts'
 import { Publisher } from './publisher.ts'
 import { Subscriber } from './subscriber.ts'
 import type { SubscribeOptions, Subscription } from './subscription.ts'
-import { TopicError } from './topic-error.ts'
 import { checkTopicName } from './topic-format.ts'
 import { TopicMeter } from './topic-meter.ts'
 
@@ -34,6 +33,7 @@ const clients = new WeakMap<object, { readonly lanes: Lanes; readonly channels: 
  * Broadcasts JSON messages. Each subscriber gets every message once and in the same order, or learns that it has missed some.
  *
  * @example
+ * const cache = new Map<string, number>()
  * const changes = new Topic<{ id: string }>(zk, 'products')
  * await changes.subscribe(({ id }) => cache.delete(id), { onMissed: () => cache.clear() })
  * await changes.publish({ id: 'tea' })
@@ -56,7 +56,7 @@ export class Topic<Message = unknown, Input = Message> {
   }
 
   /**
-   * Resolves when the message is durable. Concurrent calls share a write. Throws `TopicError`, and `TimeoutError` after
+   * Resolves when the message is durable. Concurrent calls share a write. Throws `ConclaveError`, and `TimeoutError` after
    * `timeoutMs`, by default 30,000. If an error's `outcome` is `unknown`, the message may still be delivered.
    */
   async publish(message: Input, options: WaitOptions = {}): Promise<void> {
@@ -68,7 +68,7 @@ export class Topic<Message = unknown, Input = Message> {
 
   /**
    * After this resolves, each later message reaches `handler`, or `onMissed` runs after it. So subscribe first, and then load
-   * your state. Handlers run one at a time, and also get this process's own messages. Throws `TopicError` and `TimeoutError`.
+   * your state. Handlers run one at a time, and also get this process's own messages. Throws `ConclaveError` and `TimeoutError`.
    */
   async subscribe(handler: (message: Message) => unknown, options: SubscribeOptions): Promise<Subscription> {
     if (typeof handler !== 'function')
@@ -112,11 +112,8 @@ export class Topic<Message = unknown, Input = Message> {
       // Forget the name, so that a program with a topic per entity does not leak memory.
       if (codeOf(error) === 'TOO_MANY_TOPICS') clients.get(zk.platform)!.channels.delete(name)
       if (codeOf(error) !== 'NO_AUTH') throw error
-      throw new TopicError(
-        name,
-        'NO_AUTH',
-        "this client may not use or create it; on a hub, use a secret with the scope 'work'",
-      )
+      const message = `topic '${name}': this client may not use or create it; on a hub, use a secret with the scope 'work'`
+      throw Object.assign(new NoAuthError({ cause: error }), { message })
     }
   }
 }

@@ -204,7 +204,7 @@ test.each([
 test('topic - bounds its pending messages', CI, async () => {
   const { topic } = await connect()
   const pending = Promise.all(range(64).map(() => topic.publish(LARGEST)))
-  await expect(topic.publish(1)).rejects.toMatchObject({ code: 'OVERLOADED', retryable: true })
+  await expect(topic.publish(1)).rejects.toMatchObject({ code: 'TOPIC_OVERLOADED', retryable: true })
   await run(pending)
   await run(topic.publish(1))
 })
