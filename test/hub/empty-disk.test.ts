@@ -8,7 +8,7 @@ import { readServiceProblems } from '@conclave/discovery'
 import { newPrivateKey } from '@conclave/hub'
 import { eventually } from '@conclave/testing'
 import { expect, test } from 'vitest'
-import { conclave } from './support/command.ts'
+import { conclave, start } from './support/command.ts'
 import { all, hubScene } from './support/scene.ts'
 
 const SECRET = `conclave_${'a'.repeat(32)}`
@@ -132,4 +132,29 @@ test('empty disk - a lost task frees its slot, and streams and watches continue'
   await eventually(() => settings.current?.value === 'third')
   expect(await (await queue.add('run', null, { orderKey: 'key' })).result()).toBe('done')
   await eventually(() => expect(seen).toContain('succeeded'))
+})
+
+test('empty disk - a durable call that has started has an unknown outcome', { tags: ['ci'] }, async () => {
+  await using scene = await wipeableScene()
+  const [cluster, payments] = [await scene.connect(), []]
+  await cluster
+    .queue('q')
+    .work({ pay: (amount, { signal }) => (payments.push(amount), once(signal, 'abort')) })
+  const call = cluster.call('q#pay', 1, { durable: true, timeoutMs: 100_000 }).catch(error => error)
+  await eventually(() => payments.length === 1)
+  await scene.hub.close()
+  await scene.startEmpty()
+  expect(await call).toMatchObject({ outcome: 'unknown', message: expect.stringContaining('may have run') })
+})
+
+test('empty disk - an agent warns that its stopped program runs again', async () => {
+  await using scene = await wipeableScene()
+  const env = { CONCLAVE_CONNECT: scene.url }
+  await using up = start(['up', '--name', 'web', '-n', '1', '--', 'sleep', '600'], env, scene.folder)
+  await eventually(() => up.stderr.includes('Ctrl-C'))
+  const operator = await scene.hub.addSecret({ name: 'ops', scope: 'operate' })
+  expect(await conclave(['stop', '--name', 'web', '--connect', operator])).toMatchObject({ code: 0 })
+  await scene.hub.close()
+  await scene.startEmpty()
+  await eventually(() => expect(up.stderr).toContain("repeat 'conclave stop'"))
 })

@@ -209,6 +209,13 @@ export class Agent {
       if (startOffline && revocation !== undefined) this.#onRevoked(revocation)
     }
     zk.on('state', onState)
+    zk.on('state', change => {
+      const { isStopped, isDrained } = this.#planner.assignment ?? {}
+      if (change.state === 'lost' && change.cause !== undefined && (isStopped || isDrained))
+        this.#warnAloud(
+          `the servers have lost data, so the program may start here again; if so, repeat 'conclave ${isStopped ? 'stop' : 'drain'}'`,
+        )
+    })
     onState()
     await orAborted(this.#register(zk), signal)
     if (isCommand(this.#options) || name !== undefined) await orAborted(this.#planner.followFleet(zk), signal)

@@ -1,5 +1,5 @@
 import { closedClusterError } from '@conclave/client'
-import { ClosedError, MAX_TIMER_MS, orAborted } from '@conclave/core'
+import { ClosedError, ConclaveError, MAX_TIMER_MS, orAborted } from '@conclave/core'
 import { limited, orGivenUp } from '@conclave/recipes'
 import type { Job } from '../jobs/job.ts'
 import { Candidates } from '../base/members/candidates.ts'
@@ -78,7 +78,7 @@ export class DurableCalls {
       }
       if (isAdded && error instanceof ClosedError) throw closedClusterError('unknown')
       if (signal.aborted) await this.#cancel(adding)
-      throw error
+      throw isAdded ? explainLoss(request.task, error) : error
     }
   }
 
@@ -114,9 +114,19 @@ async function callAsJob<Output>(
   const job = await submit(attempts, signal)
   try {
     return await orGivenUp(resultOf(job, task, signal), signal)
+  } catch (error) {
+    throw explainLoss(task, error)
   } finally {
     await job.remove()
   }
+}
+
+/** A call whose task or job has vanished may have run, so its outcome is unknown. The error keeps its class and code. */
+function explainLoss(task: string, error: unknown): unknown {
+  if (!(error instanceof ConclaveError) || !['TASK_NOT_FOUND', 'JOB_NOT_FOUND'].includes(error.code))
+    return error
+  const message = `the servers no longer have the call of '${task}', which may have run`
+  return Object.assign(error, { message, outcome: 'unknown' })
 }
 
 async function resultOf<Output>(job: Job<Output>, task: string, signal: AbortSignal): Promise<Output> {
