@@ -17,6 +17,7 @@ import {
 import type { ClientMetrics } from './metrics.ts'
 import { Operations, type CreateOptions, type RequestOptions } from './operations.ts'
 import { resolveOptions, type ConnectOptions, type ResolvedOptions } from './options.ts'
+import { outsideRequests } from './shedding/request-context.ts'
 import { exitOnSignal } from './shutdown/exit-on-signal.ts'
 import { Shutdown } from './shutdown/shutdown.ts'
 import { PersistentWatch, type PersistentWatchOptions } from './watches/persistent-watch.ts'
@@ -256,7 +257,7 @@ export class ZooKeeper extends Operations {
 
   /** Deletes a znode and its descendants, if it exists. This is not one transaction. */
   deleteRecursive(path: string, options: RequestOptions = {}): Promise<void> {
-    return deleteRecursive(this, path, options)
+    return outsideRequests(() => deleteRecursive(this, path, options))
   }
 
   /**

@@ -4,7 +4,7 @@ import { childPath, type Stat } from '@conclave/protocol'
 import { ensureContainer } from './ensure-container.ts'
 import { guaranteedDelete } from './guaranteed-delete.ts'
 import { until } from './until.ts'
-import { limited, WAIT_OPTIONS, type WaitOptions } from './wait.ts'
+import { limited, limitedCall, WAIT_OPTIONS, type WaitOptions } from './wait.ts'
 
 /** The znode that lets all members start. Apache Curator and kazoo use the same name. */
 const READY = 'ready'
@@ -54,7 +54,7 @@ export class DoubleBarrier {
     this.#rename()
     this.#before = undefined
     try {
-      await limited(this.#zk.platform.clock, `entering ${this.#path}`, options, async signal => {
+      await limitedCall(this.#zk, `entering ${this.#path}`, options, async signal => {
         await until(this.#zk, signal, watch => this.#awaitEarlierUse(watch, signal))
         this.#sessionId ??= this.#zk.sessionId
         let isReady = false
