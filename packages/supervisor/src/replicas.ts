@@ -39,6 +39,7 @@ export class Replicas {
   readonly #restarts = new Map<string, Deferred<string | undefined>>()
   readonly #closed = deferred()
   /** Counts the port's openings, so that a late answer to an earlier `closePort` is ignored. */
+  #hasServers = false
   #openings = 0
   #turn: AbortController | undefined
 
@@ -89,6 +90,14 @@ export class Replicas {
 
   step(event: SupervisorEvent): void {
     this.#runner.step(event)
+    if (event.type === 'connection') this.#hasServers = event.hasServers
+    this.#reportConnection()
+  }
+
+  /** A replica that started offline counts too, because it answers 503 on some routes until it has connected. */
+  #reportConnection(): void {
+    const isConnected = this.#hasServers && !this.table.routed.some(({ reports }) => reports.awaitsCluster)
+    this.#options.stablePort()?.setConnected?.(isConnected)
   }
 
   tell({ id }: ReplicaView, event: ReplicaEvent): void {
@@ -143,6 +152,7 @@ export class Replicas {
     const { logger, files, stablePort, coordinator } = this.#options
     switch (effect.type) {
       case 'route':
+        this.#reportConnection()
         return stablePort()?.route(effect.endpoints, effect.standby)
       case 'closePort':
         return void this.#closePort()

@@ -9,6 +9,7 @@ import type {
   RolloutInfo,
 } from './machines/status.ts'
 import type { AgentNode } from './agent-events.ts'
+import { NOT_CONNECTED } from './machines/readiness.ts'
 import type { ReplicaView } from './machines/replica-machine.ts'
 import { sizeOf, type Place } from './machines/replica-table.ts'
 import type { SupervisorMachine } from './machines/supervisor-machine.ts'
@@ -117,11 +118,11 @@ export class StatusReader {
   health(nowMs: number): ProgramHealth {
     const { table, history, releases, desire, restarts } = this.#supervisor
     const { failedRollback, mixed } = releases.judge(nowMs)
-    const wanted = table.wanted.map(({ place, state, problem }) => ({
-      place,
-      isHealthy: state === 'ready',
-      problem,
-    }))
+    const wanted = table.wanted.map(({ place, state, problem, reports }) =>
+      state === 'ready' && reports.awaitsCluster && table.hasServers
+        ? { place, isHealthy: false, problem: NOT_CONNECTED }
+        : { place, isHealthy: state === 'ready', problem },
+    )
     const outage = history.judge(wanted, nowMs)
     return {
       desired: desire === undefined ? 0 : sizeOf(desire),

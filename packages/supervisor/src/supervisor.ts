@@ -83,7 +83,6 @@ export class Supervisor {
   /** Says whether this host reaches the servers. While it does not, no start times out. */
   setConnected(hasServers: boolean): void {
     this.#replicas.step({ type: 'connection', hasServers })
-    this.#stablePort?.setConnected?.(hasServers)
   }
 
   /** Restarts this host alone. Resolves with the reason of a failure. */

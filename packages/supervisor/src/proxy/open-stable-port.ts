@@ -70,8 +70,9 @@ class PortHandle implements StablePort, ThreadUser {
   }
 
   setConnected(isConnected: boolean): void {
-    this.#connection = { type: 'connection', isConnected }
-    this.#send(this.#connection)
+    const connection: ToProxy = { type: 'connection', isConnected }
+    if (!isDeepStrictEqual(connection, this.#connection)) this.#send(connection)
+    this.#connection = connection
   }
 
   drain(port: number, keepsStreams = false): Promise<void> {

@@ -148,8 +148,9 @@ export async function observeCluster(
   return cluster
 }
 
-export function tellHowToLook({ connect }: LocalCluster, { options, onStarted }: UpContext): void {
+export function tellHowToLook({ connect, agent }: LocalCluster, { options, onStarted }: UpContext): void {
   const { cluster, clientConfig } = options
+  if (agent.isOffline) say('No server answers, so this host runs its saved plan until one does.')
   say(
     `Cluster ${cluster} runs on ${withoutSecret(connect)}.${onStarted === undefined ? ' Ctrl-C ends it.' : ''} Look at it with`,
   )
