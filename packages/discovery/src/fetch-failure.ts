@@ -1,7 +1,7 @@
 import { types } from 'node:util'
 import { codeOf, messageOf } from '@conclave/core'
 
-const UNREACHABLE_CODES: ReadonlySet<string | undefined> = new Set([
+export const UNREACHABLE_CODES: ReadonlySet<string | undefined> = new Set([
   'UND_ERR_CONNECT_TIMEOUT',
   'ETIMEDOUT',
   'EHOSTUNREACH',

@@ -41,7 +41,8 @@ export async function probeCallee(
   return error ?? (leader.host === undefined || isSameHost(leader.host, hostname()) ? undefined : OTHER_HOST)
 }
 
-async function connectTo(
+/** Opens and closes a TCP connection. Resolves with the reason of a failure. */
+export async function connectTo(
   { platform }: ZooKeeper,
   endpoint: Endpoint,
   closing: AbortSignal,

@@ -24,8 +24,9 @@ export interface RequestContext {
   readonly holdTrial: (instance: ServiceInstance) => (() => void) | undefined
   /** Like `reportFailure`, for an attempt without a response. */
   readonly reportUnresponsive: (instance: ServiceInstance, error: unknown) => void
+  readonly reportUnreachable: (instance: ServiceInstance) => void
   /**
-   * The returned function tells whether another request has found the instance unreachable meanwhile. Without a hub, nothing else
+   * The returned function tells whether a probe or another request has found the instance unreachable meanwhile. Without a hub, nothing else
    * shows that an open connection leads to a dead machine.
    */
   readonly watchUnreachable: (instance: ServiceInstance) => () => boolean

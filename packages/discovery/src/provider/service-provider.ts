@@ -191,10 +191,8 @@ export class ServiceProvider {
       serviceName: provider.#serviceName,
       provider,
       holdTrial: ({ id }) => provider.#failures.holdTrial(id, provider.#nowMs()),
-      reportUnresponsive: ({ id }, error) => {
-        provider.#failures.failed(id, provider.#nowMs(), true)
-        if (isUnreachable(error)) provider.#failures.foundUnreachable(id, provider.#nowMs())
-      },
+      reportUnresponsive: ({ id }, error) => provider.#onUnresponsive(id, isUnreachable(error)),
+      reportUnreachable: ({ id }) => provider.#onUnresponsive(id, true),
       watchUnreachable: ({ id }) => {
         const sinceMs = provider.#nowMs()
         return () => provider.#failures.isUnreachableSince(id, sinceMs)
@@ -202,6 +200,11 @@ export class ServiceProvider {
       isLost: instance =>
         !provider.#guard.hasDeparted(instance) && !provider.#known.some(({ id }) => id === instance.id),
     })
+  }
+
+  #onUnresponsive(id: string, isMachineSilent: boolean): void {
+    this.#failures.failed(id, this.#nowMs(), true)
+    if (isMachineSilent) this.#failures.foundUnreachable(id, this.#nowMs())
   }
 
   /** The instances of a borrowed list belong to the caller. */

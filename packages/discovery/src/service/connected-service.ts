@@ -33,6 +33,7 @@ import type { ShardedService, ShardLease, Shards } from '../shards/shards.ts'
 import { DrainingServer } from './draining-server.ts'
 import { explainShutdown } from './explain-shutdown.ts'
 import { LeaderRoute } from './leader-route.ts'
+import { withOutageProbes } from './outage-probes.ts'
 import { OwnReadiness } from './own-readiness.ts'
 import { addressOfServer } from './server-address.ts'
 import { ServiceLeader } from './service-leader.ts'
@@ -274,7 +275,9 @@ export class ConnectedService implements ShardedService {
   async #startProvider(): Promise<RequestContext> {
     const provider = this.#registry.provider(this.name, this.#options)
     await provider.start()
-    this.#loaded = requestContextOf(provider)
+    const context = requestContextOf(provider)
+    // Skip the probes for a custom fetch, which may reach the instances through a proxy.
+    this.#loaded = this.#options.fetch === undefined ? withOutageProbes(this.#zk, context) : context
     return this.#loaded
   }
 }
