@@ -96,7 +96,7 @@ export class Replicas {
 
   /** A replica that started offline counts too, because it answers 503 on some routes until it has connected. */
   #reportConnection(): void {
-    const isConnected = this.#hasServers && !this.table.routed.some(({ reports }) => reports.awaitsCluster)
+    const isConnected = this.#hasServers && !this.table.ready.some(({ reports }) => reports.awaitsCluster)
     this.#options.stablePort()?.setConnected?.(isConnected)
   }
 

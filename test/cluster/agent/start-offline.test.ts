@@ -184,3 +184,29 @@ test('connectCluster - establishTimeoutMs replaces outageMs for the first connec
   await scene.hub()
   expect((await patient).zk.state).toBe('connected')
 })
+
+test(
+  'start offline - a replica that does not connect after the outage fails the connected check, and is a problem',
+  { timeout: 240_000 },
+  async () => {
+    await using scene = new OfflineScene()
+    const [hub, port, deadPort] = await Promise.all([scene.hub(), freePort(), freePort()])
+    const command = `up --name web -n 1 --listen ${port} --connected-path /connected --start-offline -- node app.js`
+    scene.write('app.js', GUIDE_APP)
+    const first = scene.conclave(command)
+    await serves(port, 'connected', 'connected')
+    await scene.savePlan(first)
+    await hub.kill()
+    scene.write('app.js', GUIDE_APP.replace('Infinity', `Infinity, connect: '127.0.0.1:${deadPort}'`))
+    await printed(scene.conclave(command), 'starts offline with its last known plan')
+    await serves(port, 'hello')
+    await scene.hub()
+    const cluster = await scene.connect()
+    await eventually(
+      async () => expect((await cluster.status()).programs[0].problem).toContain('has not connected'),
+      { everyMs: 1_000, timeoutMs: 120_000 },
+    )
+    await serves(port, '', 'connected', 503)
+    await serves(port, 'hello')
+  },
+)

@@ -32,7 +32,7 @@ export interface StablePortOptions {
 export interface StablePort {
   /** Sends new requests only to these replicas. `standby` gets a retry that none of them can take. */
   route(replicas: readonly Endpoint[], standby?: Endpoint): void
-  /** Says whether the agent and its routed replicas reach the servers. See `connectedPath`. */
+  /** Says whether the agent and its ready replicas reach the servers. See `connectedPath`. */
   setConnected?(isConnected: boolean): void
   /** Resolves when the replica on this port has no open request, or only streams with `keepsStreams`. Take the replica out of the routes first. */
   drain(port: number, keepsStreams?: boolean): Promise<void>
