@@ -6,6 +6,7 @@ import { connectCluster } from 'conclave'
 import { expect, onTestFinished, test } from 'vitest'
 import { startHubProcess } from '../../bench/support/hub-process.ts'
 import { BroadcastHistory } from '../../packages/recipes/test/support/broadcasting.ts'
+import { root } from '../architecture/repository.ts'
 import { seeds } from '../support/seeds.ts'
 
 const PATIENCE = { timeoutMs: 120_000 }
@@ -15,7 +16,7 @@ test.each(seeds(1))(
   'topics - 100 faults lose no message in silence, with seed %i',
   { timeout: 1_200_000 },
   async seed => {
-    const hub = await startHubProcess()
+    const hub = await startHubProcess([], root)
     onTestFinished(() => hub[Symbol.asyncDispose]())
     const [random, history, url] = [seededRandom(seed), new BroadcastHistory(), new URL(hub.connectString)]
     const replicas = []

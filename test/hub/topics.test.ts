@@ -13,6 +13,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { startHubProcess } from '../../bench/support/hub-process.ts'
 import { QUICK_JAVA, ThreeHubs } from '../../bench/support/three-hubs.ts'
 import { builtRelease, RELEASES, releaseTag } from '../../scripts/releases.mjs'
+import { root } from '../architecture/repository.ts'
 import { conclave, start } from './support/command.ts'
 import { hubScene } from './support/scene.ts'
 
@@ -164,7 +165,7 @@ test.each([Infinity, 2e6])(
   'topics - a held lock survives a flood of ten topics at %d bit/s',
   { timeout: 180_000 },
   async bitsPerSecond => {
-    await using hub = await startHubProcess()
+    await using hub = await startHubProcess([], root)
     const [url, port] = [new URL(hub.connectString), await freePort()]
     async function* throttle(chunks) {
       for await (const chunk of chunks) yield await sleep((8_000 * chunk.length) / bitsPerSecond, chunk)

@@ -141,7 +141,9 @@ test('start offline - a detached ecosystem file runs its committed release, unti
   await hub.terminate()
 
   link('v3')
-  await scene.run('up apps.json --start-offline --detach')
+  const detaching = scene.conclave('up apps.json --start-offline --detach')
+  await outputOf(detaching)
+  expect(detaching.stderr).toContain('runs its saved plan')
   await serves(port, 'v2')
   await scene.hub()
   await eventually(() => expect(fetch(`http://127.0.0.1:${port}`)).rejects.toThrow('fetch failed'), {
