@@ -151,6 +151,7 @@ const commands: Readonly<Record<string, () => readonly string[] | Promise<readon
   'locks release-all': () => ['/shop', '--owner', 'ann'],
   'locks unblock': () => [],
   'services list': () => [],
+  'topics list': () => publish().then(() => []),
   'config list': () => [],
   'config get': () => ['app'],
   'config set': () => ['app', 'limit=3'],
@@ -196,12 +197,17 @@ const endless: Readonly<Record<string, readonly string[]>> = {
   'queues events': ['numbers'],
   'services watch': ['web'],
   'services serve': ['--dns', '0'],
+  'topics follow': ['news'],
   'config watch': ['app'],
   'zk addWatch': ['/a'],
 }
 
 /** An embedded server has no ensemble to change, and a single command has no watches to remove. */
 const impossible = ['zk reconfig', 'zk removewatches']
+
+async function publish(): Promise<void> {
+  expect((await startConclave(['topics', 'publish', 'news', '1']).ended).code).toBe(0)
+}
 
 async function heldLock(): Promise<string[]> {
   const args = ['/shop', 'a', '--owner', 'ann']
@@ -235,6 +241,7 @@ test.each(Object.keys(commands))('json - conclave %s prints what its schema says
 test.each(Object.keys(endless))('json - conclave %s prints lines until Ctrl-C', async name => {
   const running = startConclave([...name.split(' '), '--json', ...endless[name]!])
   if (name.startsWith('queues')) await eventually(() => running.stderr.includes('Following')).then(deadLetter)
+  if (name.startsWith('topics')) await eventually(() => running.stderr.includes('Following')).then(publish)
   await eventually(() => running.stdout.endsWith('\n'))
   process.kill(running.pid, 'SIGINT')
   await running.ended

@@ -18,6 +18,7 @@ import {
   Schedule,
   Semaphore,
   SharedValue,
+  Topic,
   TreeCache,
   TtlLocks,
 } from '@conclave/recipes'
@@ -27,6 +28,7 @@ import { lifecycleRows, rowsOf, started, type Row } from './row.ts'
 const client = rowsOf(zk => zk)
 const barrier = rowsOf(zk => new Barrier(zk, '/r'))
 const config = rowsOf(zk => new Config<number>(zk, 'seeded'))
+const topic = rowsOf(zk => new Topic(zk, 'r'))
 const counter = rowsOf(zk => new Counter(zk, '/r'))
 const election = rowsOf(zk => new LeaderElection(zk, '/seeded'))
 const freeElection = rowsOf(zk => new LeaderElection(zk, '/r'))
@@ -147,6 +149,8 @@ export const RECIPE_ROWS: Record<string, Row> = {
     others: 'false',
   }),
   'SharedValue.observe': value((it, limits) => first(it.observe(limits)), { limits: 'signal' }),
+  'Topic.publish': topic((it, limits) => it.publish(1, limits)),
+  'Topic.subscribe': topic((it, limits) => it.subscribe(() => {}, { ...limits, onMissed() {} })),
   ...lifecycleRows('TreeCache', zk => new TreeCache(zk, '/seeded')),
   'TtlLocks.acquire': ttlLocks((it, limits) => it.acquire(NAMES, { ...TERMS, ...limits })),
   'TtlLocks.tryAcquire': ttlLocks(

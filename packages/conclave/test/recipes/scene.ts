@@ -86,7 +86,7 @@ export class Scene {
 
   /** The ephemeral znodes of the client, without the proofs of its writes, which stay for the session. */
   async ephemerals(): Promise<string[]> {
-    return (await this.zk.getEphemerals('/')).filter(path => !path.includes('/writer-'))
+    return (await this.zk.getEphemerals('/')).filter(path => !/\/writer(-|s\/)/.test(path))
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

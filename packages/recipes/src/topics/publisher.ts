@@ -84,13 +84,20 @@ export class Publisher {
   #wake(): void {
     if (this.#isFlushing) return
     this.#isFlushing = true
-    const shutdown = shutdownOf(this.#zk)
     const flushed = outsideRequests(() => this.#flush())
-    void flushed.then(
-      shutdown.add('end', () =>
-        shutdown.within(`the messages for '${this.#name}'`, () => flushed.then(() => this.#meter.flush())),
-      ),
+    void flushed.then(shutdownOf(this.#zk).add('end', () => this.#awaitAtClose(flushed)))
+  }
+
+  /** Waits only while there is a server. The calls that are left then reject with the client's error. */
+  async #awaitAtClose(flushed: Promise<void>): Promise<void> {
+    if (this.#zk.state !== 'connected') return
+    const disconnected = deferred()
+    const off = this.#zk.on('state', () => disconnected.resolve())
+    await shutdownOf(this.#zk).within(`the messages for '${this.#name}'`, () =>
+      Promise.race([flushed, disconnected.promise]),
     )
+    off()
+    await this.#meter.flush()
   }
 
   async #flush(): Promise<void> {
