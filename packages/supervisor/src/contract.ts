@@ -2,7 +2,7 @@
 
 import type { AgentNode } from './agent-events.ts'
 import type { FleetReleases } from './machines/mixed-releases.ts'
-import type { RestartOrder } from './machines/release-machine.ts'
+import type { BakeReport, RestartOrder } from './machines/release-machine.ts'
 import type {
   CommittedRelease,
   CopyInfo,
@@ -11,6 +11,7 @@ import type {
   RestartAnswer,
   RolloutInfo,
 } from './machines/status.ts'
+import type { HostTraffic } from './machines/traffic-meter.ts'
 import type { LeftSessions } from './process/replica-sessions.ts'
 
 /** What should run on this host. Each plan replaces the previous one. @internal */
@@ -54,12 +55,23 @@ export interface SupervisorSnapshot {
   readonly furtherNodes: readonly FurtherNode[]
   readonly health: ProgramHealth
   readonly rollout: RolloutInfo | undefined
+  /** Absent before the first request or task. */
+  readonly traffic: HostTraffic | undefined
+  readonly bake: BakeReport | undefined
+  /** The name of the folder that this host has last rejected, or is trying. */
+  readonly rejectedFolder: string | undefined
   /** Absent before the first plan. */
   readonly committed: CommittedRelease | undefined
   /** The program has worked, and no replica has ever joined the cluster. */
   readonly onlyServes: boolean
   /** A replica is ready without being a node. */
   readonly hasReadyService: boolean
+}
+
+/** The result of a restart of one host. @internal */
+export interface RestartResult {
+  readonly failure?: string | undefined
+  readonly warnings: readonly string[]
 }
 
 /** What a supervisor asks of its owner. None of these calls may reject. @internal */

@@ -1,6 +1,24 @@
 export type { AgentEvents, AgentNode } from './agent-events.ts'
 export { USAGE_EXIT_CODE, type NodeExit } from './machines/ending.ts'
 export { CRASH_LOOP_FAILURES } from './machines/failure-history.ts'
+export {
+  canJudge,
+  describeComparison,
+  describeShare,
+  findRise,
+  type Comparison,
+} from './machines/failure-rule.ts'
+export { percentileOf, sumLatencies, type Latencies } from './machines/latencies.ts'
+export type { BakeReport } from './machines/release-machine.ts'
+export {
+  describeSource,
+  NO_OUTCOMES,
+  REQUESTS,
+  sumTallies,
+  type Tallies,
+  type Tally,
+} from './machines/tallies.ts'
+export { TRAFFIC_WINDOW_MS, type HostTraffic } from './machines/traffic-meter.ts'
 export type { HealerDecision, HealerOptions } from './machines/healer-machine.ts'
 export type { Conventions, Recipe } from './machines/release.ts'
 export * from './machines/status.ts'
@@ -9,6 +27,7 @@ export { AGENT_ENVIRONMENT_VARIABLE, wrapAgentMessage } from './process/channel-
 export type { OutputTap } from './process/labelled-output.ts'
 export { isCommand, type NodeCommand, type NodeProgram } from './process/node-process.ts'
 export type { RecipeSource } from './process/program-options.ts'
+export { lastGoodFolderOf } from './process/release-memory.ts'
 export type { LeftSessions } from './process/replica-sessions.ts'
 export { checkStablePort, type OpenStablePort, type StablePortOptions } from './proxy/stable-port.ts'
 export type * from './contract.ts'

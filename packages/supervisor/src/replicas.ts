@@ -1,11 +1,13 @@
 import { deferred, MachineRunner, TypedEmitter, uuid, type Deferred } from '@conclave/core'
-import type { CopyInfo } from './machines/status.ts'
+import type { CopyInfo, DiskState } from './machines/status.ts'
 import type { AgentEvents } from './agent-events.ts'
 import { isCommand } from './process/node-process.ts'
+import { NextBootCheck } from './process/next-boot-check.ts'
 import { ReplicaProcess, type ProcessContext } from './process/replica-process.ts'
-import type { Coordinator } from './contract.ts'
+import type { Coordinator, RestartResult } from './contract.ts'
 import { StatusReader } from './status-reader.ts'
 import type { StablePort, StablePortEvent } from './proxy/stable-port.ts'
+import type { RestartOrder } from './machines/release-machine.ts'
 import type { ReplicaEvent } from './machines/replica-events.ts'
 import type { ReplicaView } from './machines/replica-machine.ts'
 import type { TableView } from './machines/replica-table.ts'
@@ -31,17 +33,19 @@ export class Replicas {
   readonly table: TableView
   /** Why the stable port does not listen. */
   portProblem: string | undefined
+  readonly nextBoot: NextBootCheck
   readonly #options: ReplicasOptions
   readonly #releases: SupervisorMachine['releases']
   readonly #runner: MachineRunner<SupervisorEvent, SupervisorEffect>
   readonly #processes = new Map<ReplicaView, ReplicaProcess>()
   readonly #closedSessions = new WeakSet<ReplicaView>()
-  readonly #restarts = new Map<string, Deferred<string | undefined>>()
+  readonly #restarts = new Map<string, Deferred<RestartResult>>()
   readonly #closed = deferred()
-  /** Counts the port's openings, so that a late answer to an earlier `closePort` is ignored. */
   #hasServers = false
+  /** Counts the port's openings, so that a late answer to an earlier `closePort` is ignored. */
   #openings = 0
   #turn: AbortController | undefined
+  #isClosing = false
 
   constructor(options: ReplicasOptions) {
     const { random, clock } = options.platform
@@ -77,6 +81,11 @@ export class Replicas {
     this.table = supervisor.table
     this.#releases = supervisor.releases
     this.views = new StatusReader(supervisor, `${name ?? 'copy'}-${uuid(random).slice(0, 6)}-`)
+    this.nextBoot = new NextBootCheck({
+      clock,
+      readChanged: () => options.files.changedAtBoot(this.#releases.good!),
+      onChange: () => options.coordinator.onChange(),
+    })
     this.#runner = new MachineRunner(supervisor, clock, {
       run: effect => this.#run(effect),
       wakeEvent: () => ({ type: 'woke' }),
@@ -113,35 +122,57 @@ export class Replicas {
       this.portProblem = event.problem
       return this.#options.coordinator.onChange()
     }
-    for (const replica of this.#processes.keys())
-      if (replica.endpoint?.port === event.port) this.tell(replica, event)
+    const replicas = [...this.#processes.keys()].filter(({ endpoint }) => endpoint?.port === event.port)
+    if (event.type === 'answered') return this.step({ ...event, id: replicas.at(-1)?.id })
+    for (const replica of replicas) this.tell(replica, event)
   }
 
   /** Remembers the release on disk as rejected, until a restart commits it. */
   distrustDisk(): void {
     const { files } = this.#options
-    const { pinned } = this.#releases
-    if (pinned !== undefined) files.remember(pinned, files.onDisk())
+    const { pinned, proven } = this.#releases
+    if (pinned !== undefined) files.remember(proven!, files.onDisk())
   }
 
-  /** Restarts this host alone. Resolves with the reason of a failure. A restart that `close` interrupts has none. */
-  async restart(trialMs: number, signal: AbortSignal | undefined): Promise<string | undefined> {
+  inspectDisk(): DiskState | undefined {
+    const { good, isAhead } = this.#releases
+    return good && this.#options.files.inspect(good, isAhead)
+  }
+
+  /** A restart of any host has ended. This host's files may have its variables even if it has not tried them. */
+  onOutcome(id: string, isCommitted: boolean): void {
+    this.step({ type: 'outcome', id, isCommitted })
+    if (!isCommitted) this.#checkNextBoot()
+  }
+
+  #checkNextBoot(): void {
+    if (this.#releases.pinned !== undefined && !this.#isClosing) this.nextBoot.start()
+  }
+
+  /** Restarts this host alone. A restart that `close` interrupts has no failure. */
+  async restart(
+    times: Pick<RestartOrder, 'trialMs' | 'bakeMs'>,
+    signal: AbortSignal | undefined,
+  ): Promise<RestartResult> {
     signal?.throwIfAborted()
     const id = uuid(this.#options.platform.random)
-    const finished = deferred<string | undefined>()
+    const finished = deferred<RestartResult>()
     const cancel = (): void => this.step({ type: 'outcome', id, isCommitted: false })
     this.#restarts.set(id, finished)
     signal?.addEventListener('abort', cancel)
-    this.step({ type: 'restart', id, trialMs, awaitsCommit: false, isCanary: true })
-    const failure = await Promise.race([finished.promise, this.#closed.promise.then(() => undefined)])
+    this.step({ type: 'restart', id, ...times, awaitsCommit: false, isCanary: true })
+    const closed = this.#closed.promise.then((): RestartResult => ({ warnings: [] }))
+    const result = await Promise.race([finished.promise, closed])
     signal?.removeEventListener('abort', cancel)
     this.#restarts.delete(id)
-    if (failure !== undefined) signal?.throwIfAborted()
-    return failure
+    if (result.failure !== undefined) signal?.throwIfAborted()
+    return result
   }
 
   /** Resolves when all replicas have ended. */
   async close(): Promise<void> {
+    this.#isClosing = true
+    this.nextBoot.stop()
     this.step({ type: 'close' })
     await this.#closed.promise
     this.#runner.close()
@@ -182,7 +213,12 @@ export class Replicas {
       case 'rollingBack':
         return logger.log('warn', 'the agent rolls back', { to: effect.to.path, reason: effect.failure })
       case 'remember':
-        return files.remember(effect.good, effect.rejected)
+        files.remember(effect.good, effect.rejected)
+        return coordinator.onChange()
+      case 'warn':
+        return logger.log('warn', effect.warning)
+      case 'metered':
+        return coordinator.onChange()
       case 'answer':
         coordinator.onAnswer({ id: effect.id, problem: effect.failure, warnings: effect.warnings })
         return coordinator.onChange()
@@ -190,7 +226,9 @@ export class Replicas {
         if (effect.failure !== undefined)
           logger.log('warn', 'a restart has failed', { error: effect.failure })
         for (const warning of effect.warnings) logger.log('warn', warning)
-        this.#restarts.get(effect.id)?.resolve(effect.failure)
+        if (effect.failure === undefined) this.nextBoot.stop()
+        else this.#checkNextBoot()
+        this.#restarts.get(effect.id)?.resolve(effect)
         return coordinator.onChange()
       case 'closed':
         return this.#closed.resolve()

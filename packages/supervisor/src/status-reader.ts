@@ -10,9 +10,11 @@ import type {
 } from './machines/status.ts'
 import type { AgentNode } from './agent-events.ts'
 import { NOT_CONNECTED } from './machines/readiness.ts'
+import type { BakeReport } from './machines/release-machine.ts'
 import type { ReplicaView } from './machines/replica-machine.ts'
 import { sizeOf, type Place } from './machines/replica-table.ts'
 import type { SupervisorMachine } from './machines/supervisor-machine.ts'
+import type { HostTraffic } from './machines/traffic-meter.ts'
 
 /** The agent's znode contains the problem of each replica. */
 const MAX_PROBLEM_CHARS = 500
@@ -50,6 +52,14 @@ export class StatusReader {
 
   get committed(): CommittedRelease | undefined {
     return this.#supervisor.releases.committed
+  }
+
+  get traffic(): HostTraffic | undefined {
+    return this.#supervisor.traffic
+  }
+
+  get bake(): BakeReport | undefined {
+    return this.#supervisor.releases.bake
   }
 
   nameOf({ reports: { member }, place, state }: ReplicaView): string {

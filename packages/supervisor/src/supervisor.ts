@@ -3,7 +3,10 @@
 
 import { ClosedError, sleep, type Logger, type Platform } from '@conclave/core'
 import type { AgentEvents } from './agent-events.ts'
-import type { Coordinator, HostPlan, SupervisorOrder, SupervisorSnapshot } from './contract.ts'
+import type { Coordinator, HostPlan, RestartResult, SupervisorOrder, SupervisorSnapshot } from './contract.ts'
+import type { RestartOrder } from './machines/release-machine.ts'
+import type { Release } from './machines/release.ts'
+import type { DiskState } from './machines/status.ts'
 import { portOpener } from './port-opener.ts'
 import type { ProgramOptions } from './process/program-options.ts'
 import { ReleaseFiles } from './process/release-files.ts'
@@ -77,7 +80,13 @@ export class Supervisor {
   order(order: SupervisorOrder): void {
     if (order.type === 'distrustDisk') this.#replicas.distrustDisk()
     else if (order.type === 'retry') this.#desire()
+    else if (order.type === 'outcome') this.#replicas.onOutcome(order.id, order.isCommitted)
     else this.#replicas.step(order)
+  }
+
+  /** Says what a restart would find, and changes nothing. Returns `undefined` before the first plan. */
+  inspectDisk(): DiskState | undefined {
+    return this.#replicas.inspectDisk()
   }
 
   /** Says whether this host reaches the servers. While it does not, no start times out. */
@@ -85,9 +94,12 @@ export class Supervisor {
     this.#replicas.step({ type: 'connection', hasServers })
   }
 
-  /** Restarts this host alone. Resolves with the reason of a failure. */
-  restart(trialMs: number, signal: AbortSignal | undefined): Promise<string | undefined> {
-    return this.#replicas.restart(trialMs, signal)
+  /** Restarts this host alone. */
+  restart(
+    times: Pick<RestartOrder, 'trialMs' | 'bakeMs'>,
+    signal: AbortSignal | undefined,
+  ): Promise<RestartResult> {
+    return this.#replicas.restart(times, signal)
   }
 
   /** See `Agent.signalCopy`. */
@@ -103,15 +115,22 @@ export class Supervisor {
 
   /** Returns the present state. */
   snapshot(): SupervisorSnapshot {
-    const { views, table, portProblem } = this.#replicas
+    const { views, table, portProblem, nextBoot } = this.#replicas
     const health = views.health(this.#options.platform.clock.nowMs())
     const needsPort = (this.#plan?.count ?? 0) > 0
     return {
       nodes: views.nodes(),
       copies: this.#replicas.describe(),
       furtherNodes: views.furtherNodes(),
-      health: { ...health, problem: (needsPort && portProblem) || health.problem, ...this.#usage.total },
+      health: {
+        ...health,
+        problem: (needsPort && portProblem) || (health.problem ?? nextBoot.problem),
+        ...this.#usage.total,
+      },
       rollout: views.rollout,
+      traffic: views.traffic,
+      bake: views.bake,
+      rejectedFolder: this.#files.rejectedFolder,
       committed: views.committed,
       onlyServes: views.onlyServes,
       hasReadyService: table.ready.some(({ reports }) => reports.member === undefined),
@@ -140,11 +159,14 @@ export class Supervisor {
       const { release, settledId } = resumes
       return this.#replicas.step({ type: 'started', release: this.#files.resume(release), settledId })
     }
-    const first = this.#files.first(releases?.last)
     const { comparesFolders } = this.#files
-    const restartId = releases?.restartIdOf({ folder: first.info.folder, comparesFolders })
-    const release = { ...first, info: { ...first.info, restartId } }
-    this.#replicas.step({ type: 'started', release, settledId: restartId })
+    const identify = ({ info, ...release }: Release): Release => {
+      const restartId = releases?.restartIdOf({ folder: info.folder, comparesFolders })
+      return { ...release, info: { ...info, restartId } }
+    }
+    const first = this.#files.first(releases ?? {})
+    const [release, fallback] = [identify(first.release), first.fallback && identify(first.fallback)]
+    this.#replicas.step({ type: 'started', ...first, release, fallback, settledId: release.info.restartId })
   }
 
   #desire(): void {

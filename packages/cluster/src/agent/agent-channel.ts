@@ -1,5 +1,12 @@
 import type { OpenedSession, SessionCredentials } from '@conclave/client'
-import { ALIVE_MS, nodeClock, reportToAgent, type ReplicaReport, type SessionReport } from '@conclave/core'
+import {
+  AGENT_LINK_VARIABLE,
+  ALIVE_MS,
+  nodeClock,
+  reportToAgent,
+  type ReplicaReport,
+  type SessionReport,
+} from '@conclave/core'
 import { AGENT_ENVIRONMENT_VARIABLE, wrapAgentMessage } from '@conclave/supervisor'
 import { shareSession } from '../base/members/member-process.ts'
 
@@ -37,6 +44,11 @@ export function agentChannel(): AgentChannel | undefined {
     channel = openChannel()
   }
   return channel
+}
+
+/** Whether an agent has started this process, or an ancestor. */
+export function hasAgent(): boolean {
+  return process.env[AGENT_LINK_VARIABLE] !== undefined
 }
 
 /** Uses the channel of a module, which agents of all releases read, and otherwise the link of the copy. @internal */

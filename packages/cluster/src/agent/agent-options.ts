@@ -35,6 +35,8 @@ export interface AgentSettings extends ClusterOptions {
         readonly port: number
         /** Returns the address of this host on which the port accepts connections. @internal */
         readonly findHost?: (() => Promise<string | undefined>) | undefined
+        /** The folder of the replica's release, if it is pinned. @internal */
+        readonly folder?: string | undefined
       }) => HealthOptions | Promise<HealthOptions>)
     | undefined
   /**

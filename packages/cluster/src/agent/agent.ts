@@ -37,7 +37,9 @@ import { ensureCluster } from '../base/znodes/access.ts'
 import { ClusterLayout } from '../base/znodes/layout.ts'
 import { sessionOptions } from '../connect/options.ts'
 import { warnOfUnusedByAgent } from '../connect/unused-options.ts'
-import { restartFailed, trialOf, type AgentRestartOptions } from '../operations/fleet/restart-request.ts'
+import { describeGoneFolder } from '../operations/fleet/restart-checks.ts'
+import { restartFailed, timesOf, type AgentRestartOptions } from '../operations/fleet/restart-request.ts'
+import { whyUnproven } from '../operations/fleet/restart-bake.ts'
 import { checkAgentOptions, type AgentOptions, type CommandAgentOptions } from './agent-options.ts'
 import { endSessions } from './end-sessions.ts'
 import { checkHubCluster } from './hub-cluster-check.ts'
@@ -231,6 +233,7 @@ export class Agent {
       supervisor: this.#supervisor,
       logger: this.#logger,
       signal: this.#closing.signal,
+      goneHosts: () => this.#planner.goneHosts,
       onChange: () => this.#planner.replan(),
     })
     this.#restarts.serve().catch(this.#warn('the agent cannot take requests to restart'))
@@ -338,7 +341,7 @@ export class Agent {
   /**
    * Replaces one replica at a time, leaders last. Each new replica must be up and stay healthy for `trialMs`.
    * Otherwise the call rejects with the code `RESTART_FAILED`, and the remaining replicas keep running. With `rollback`, it
-   * first restores the replaced replicas.
+   * first restores the replaced replicas. With `bakeMs`, the new replicas must also stand up to their real traffic.
    */
   restart(options: AgentRestartOptions = {}): Promise<void> {
     const restarting = this.#restart(options)
@@ -348,11 +351,18 @@ export class Agent {
   }
 
   async #restart(options: AgentRestartOptions): Promise<void> {
-    checkOptions('restart', options, { trialMs: true, signal: true })
-    const trialMs = trialOf(options)
+    checkOptions('restart', options, { trialMs: true, bakeMs: true, onWarning: true, signal: true })
+    const times = timesOf(options)
     if (this.#lifecycle.state === 'latent') return
-    const failure = await this.#supervisor.restart(trialMs, options.signal)
+    const { goneFolder } = this.#supervisor.inspectDisk() ?? {}
+    if (times.bakeMs !== undefined && goneFolder !== undefined)
+      throw restartFailed(`the restart has not begun: ${describeGoneFolder(goneFolder)}`)
+    const { failure, warnings } = await this.#supervisor.restart(times, options.signal)
+    for (const warning of warnings) options.onWarning?.(warning)
     if (failure !== undefined) throw restartFailed(failure)
+    const { bake } = this.#supervisor.snapshot()
+    const unproven = times.bakeMs === undefined ? undefined : bake && whyUnproven(bake)
+    if (unproven !== undefined) (options.onWarning ?? this.#warnAloud)(unproven)
   }
 
   /** Every place, in order. */
@@ -425,7 +435,10 @@ export class Agent {
     this.#planFile?.save({ ...assignment, ...committed })
   }
 
-  #record({ nodes, copies, furtherNodes, onlyServes, rollout, health }: SupervisorSnapshot): string {
+  #record(snapshot: SupervisorSnapshot): string {
+    const { nodes, copies, furtherNodes, onlyServes, rollout, health, traffic, bake, rejectedFolder } =
+      snapshot
+    const { inspection, bakeEndsAtMs } = this.#restarts ?? {}
     const record: StoredAgent = {
       program: this.#options.name,
       host: hostname(),
@@ -441,6 +454,7 @@ export class Agent {
       isStopped: this.#isStopped || undefined,
       ownReplicas: this.#isStopped ? this.#planner.ownSize : undefined,
       health,
+      reports: { inspection, traffic, bake, bakeEndsAtMs, rejectedFolder },
     }
     return encodeAgentRecord(record, this.#restarts?.answer)
   }

@@ -15,6 +15,7 @@ import {
   type ListedAgent,
 } from '../operations/fleet/shares.ts'
 import { keepsSavedShare, type Assignment, type SavedPlan } from './saved-plan.ts'
+import { SeenHosts } from './seen-hosts.ts'
 
 /** An agent that stays listed for this long is no dead predecessor, but a second agent on this host. */
 const PREDECESSOR_TIMEOUT_MS = 120_000
@@ -34,6 +35,7 @@ export interface PlannerOptions {
 /** Derives the plan of one agent from the cluster's znodes, and from the agent's own setting. */
 export class Planner {
   readonly #options: PlannerOptions
+  readonly #seenHosts = new SeenHosts()
   #ownSize = 0
   /** How many replicas the cluster wants here. `undefined`: the agent's own setting applies. */
   #share: number | undefined
@@ -56,6 +58,11 @@ export class Planner {
 
   get size(): number {
     return this.#hasPlan ? (this.#share ?? this.#ownSize) : 0
+  }
+
+  /** See `Inspection.goneHosts`. */
+  get goneHosts(): readonly string[] {
+    return this.#seenHosts.gone
   }
 
   get followsFleet(): boolean {
@@ -147,6 +154,8 @@ export class Planner {
     // Between two sessions, the agent is not in the list.
     const self = state.agents.find(({ agentId }) => agentId === this.#options.agentId)
     if (self === undefined) return
+    const hosts = state.agents.filter(({ program }) => program === self.program).map(({ host }) => host)
+    this.#seenHosts.update(hosts, state.restarts?.last?.id)
     this.#share = shareOf(self, this.size, state, this.#ownSize)
     if (this.isOffline)
       this.#options.clock.setTimer(PREDECESSOR_TIMEOUT_MS, () => this.#forgetSavedPlan(), { unref: true })
@@ -172,6 +181,8 @@ export class Planner {
     return {
       last: restarts.last,
       others,
+      rejected: peers.flatMap(({ reports }) => reports?.rejectedFolder ?? []),
+      behind: restarts.last?.behind?.flatMap(([host, folder]) => (host === hostname() ? folder : [])),
       isRestarting: isRestartRequested() || peers.some(({ rollout }) => rollout !== undefined),
       restartIdOf: own => restartIdAtStart({ host: hostname(), ...own }, restarts, others),
     }

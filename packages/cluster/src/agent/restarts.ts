@@ -2,6 +2,7 @@ import type { ZooKeeper } from '@conclave/client'
 import { messageOf, type Logger } from '@conclave/core'
 import { Lock, RECIPE_ROOTS, SharedValue } from '@conclave/recipes'
 import type { RestartAnswer, Supervisor } from '@conclave/supervisor'
+import type { Inspection } from '../base/members/agent-reports.ts'
 import type { ClusterLayout } from '../base/znodes/layout.ts'
 import { isCommitted } from '../base/znodes/restart-record.ts'
 import { decodeRequest, readRestartRecord } from '../operations/fleet/restart-request.ts'
@@ -15,6 +16,7 @@ export interface RestartsOptions {
   readonly logger: Logger
   /** Aborts when the agent begins to close. */
   readonly signal: AbortSignal
+  readonly goneHosts: () => readonly string[]
   readonly onChange: () => void
 }
 
@@ -22,6 +24,9 @@ export interface RestartsOptions {
 export class Restarts {
   /** The answer to the latest request, for the agent's znode. */
   answer: RestartAnswer | undefined
+  inspection: Inspection | undefined
+  /** See `RestartRequest.bakeEndsAtMs`. */
+  bakeEndsAtMs: number | undefined
   /** Whether a caller restarts any program of the cluster. */
   isRequested = false
   readonly #options: RestartsOptions
@@ -46,14 +51,19 @@ export class Restarts {
     })
     for await (const { data } of new SharedValue(zk, layout.restart).observe({ signal })) {
       const request = decodeRequest(data)
-      const { id, trialMs = 0, commits = false, isCanary = false } = request
+      const { id, trialMs = 0, bakeMs, commits = false, isCanary = false } = request
+      const isOwnProgram = request.program === (program ?? null)
       this.isRequested = data !== null
-      if (id !== open && open !== undefined) {
-        void this.#conclude(open)
-        open = undefined
+      this.bakeEndsAtMs = isOwnProgram ? request.bakeEndsAtMs : undefined
+      const ended = open ?? announced
+      if (id !== ended && ended !== undefined) {
+        void this.#conclude(ended)
+        open = announced = undefined
       }
+      if (id !== this.inspection?.id) this.inspection = undefined
+      if (id !== undefined && isOwnProgram && request.inspects) this.inspection ??= this.#inspect(id)
       // The restart may fail before it reaches this host, whose link already names the new release.
-      if (id !== announced && commits && !isCanary && request.program === (program ?? null)) {
+      if (id !== announced && commits && !isCanary && isOwnProgram) {
         announced = id
         supervisor.order({ type: 'distrustDisk' })
       }
@@ -64,6 +74,7 @@ export class Restarts {
           type: 'restart',
           id,
           trialMs,
+          bakeMs,
           awaitsCommit: commits,
           isCanary: isCanary || !commits,
         })
@@ -88,6 +99,11 @@ export class Restarts {
           error: messageOf(error),
         })
     }
+  }
+
+  #inspect(id: string): Inspection {
+    const { supervisor, goneHosts } = this.#options
+    return { id, folder: '', ...supervisor.inspectDisk(), goneHosts: goneHosts() }
   }
 
   /** The request has ended. Only a restart that this host has passed can have been committed. */

@@ -180,7 +180,7 @@ export class MemberNode<Tasks, Kind extends Membership<Tasks>>
 
   async start(): Promise<void> {
     this.#lifecycle.start()
-    tellAgent({ type: 'joining', cluster: this.#options.layout.cluster })
+    tellAgent({ type: 'joining', cluster: this.#options.layout.cluster, countsAttempts: true })
     await this.#serveProbes()
     await this.#join()
     this.#isMember = true

@@ -12,6 +12,10 @@ export interface FleetReleases {
   readonly comparesFolders: boolean
   /** Whether a restart or a rollback runs on any host. */
   readonly isRestarting: boolean
+  /** The names of the folders that they have rejected, or are trying in a restart. */
+  readonly rejected?: readonly string[] | undefined
+  /** The folders of this host in `FullRestart.behind`. */
+  readonly behind?: readonly string[] | undefined
 }
 
 /** Tells lasting mixed releases from a deployment. The agent judges this itself, because an observer sees only one moment. */
@@ -26,6 +30,19 @@ export class MixedReleases {
     const [mine, theirs] = conflict.map(describeRelease)
     return `releases are mixed: a replica runs ${mine}, and another runs ${theirs}`
   }
+}
+
+/** Returns the problem of a host that the last restart has left with its old folder. All hosts then have the same restart ID. */
+export function findUnmovedLink(
+  own: readonly ReleaseInfo[],
+  { behind = [], others, isRestarting }: FleetReleases,
+): string | undefined {
+  const mine = isRestarting ? undefined : own.find(({ folder }) => behind.includes(folder))
+  const theirs = mine && others.find(({ folder }) => folder !== mine.folder)
+  return (
+    theirs &&
+    `releases are mixed: a replica runs ${mine.folder}, and another runs ${theirs.folder}; move the link on all hosts, and restart the program`
+  )
 }
 
 /** Hosts may name their folders differently, so restart IDs come first. The hosts that differ from the last restart report. */

@@ -2,31 +2,55 @@
 // release they run, waits for the commit of the whole fleet, and rolls back without that commit.
 
 import { assert, type Machine } from '@conclave/core'
+import { BootTrial } from './boot-trial.ts'
+import type { Comparison } from './failure-rule.ts'
 import { describeRelease, type CommittedRelease, type RolloutInfo } from './status.ts'
 import { haveSameRecipe, type Release } from './release.ts'
-import { MixedReleases, type FleetReleases } from './mixed-releases.ts'
+import { findUnmovedLink, MixedReleases, type FleetReleases } from './mixed-releases.ts'
+import { ReleaseJudge } from './release-judge.ts'
 import type { ReplicaView } from './replica-machine.ts'
 import type { TableView } from './replica-table.ts'
 import { firstFailure, type Rollout, type RolloutEffect } from './rollout-machine.ts'
+import type { Tallies } from './tallies.ts'
 
 export interface RestartOrder {
   readonly id: string
   readonly trialMs: number
+  /** If this is set, a clear rise of failures fails the restart. The host waits this long only if it decides alone. */
+  readonly bakeMs?: number | undefined
   /** The caller will commit the restart for all hosts. Otherwise this agent decides alone. */
   readonly awaitsCommit: boolean
   /** The restart covers only some hosts. */
   readonly isCanary: boolean
 }
 
+/** The release with which an agent starts. */
+export interface FirstRelease {
+  readonly release: Release
+  /** The last good release, if no restart has accepted `release`. */
+  readonly fallback?: Release | undefined
+  /** Why the agent cannot start the release on disk. */
+  readonly problem?: string | undefined
+}
+
+/** The outcomes of the latest restart with `bakeMs`. @internal */
+export interface BakeReport extends Comparison {
+  readonly id: string
+}
+
 export type ReleaseEvent =
   /** The first release. `settledId` is the fleet's last full restart, if this release is known to belong to it. */
-  | { readonly type: 'started'; readonly release: Release; readonly settledId: string | undefined }
+  | ({ readonly type: 'started'; readonly settledId: string | undefined } & FirstRelease)
   | ({ readonly type: 'restart' } & RestartOrder)
   /** Answers `resolve` with the release on disk, or with the reason why it cannot be read. */
   | { readonly type: 'resolved'; readonly release: Release | string; readonly warnings: readonly string[] }
   /** The caller has ended the restart, or has gone. */
   | { readonly type: 'outcome'; readonly id: string; readonly isCommitted: boolean }
   | ({ readonly type: 'fleetReleases' } & FleetReleases)
+  /** A replica of this release has had these outcomes. */
+  | { readonly type: 'counted'; readonly release: Release | undefined; readonly tallies: Tallies }
+  /** The traffic meter has made a report, which `bake` can join without a further write. */
+  | { readonly type: 'metered' }
   | Extract<RolloutEffect, { type: 'failed' | 'finished' }>
   /** The table may have changed, or `wakeAtMs` has come. */
   | { readonly type: 'changed' }
@@ -43,6 +67,8 @@ export type ReleaseEffect =
       readonly warnings: readonly string[]
     }
   | { readonly type: 'rollingBack'; readonly to: Release; readonly failure: string }
+  /** The failures have risen soon after a commit. */
+  | { readonly type: 'warn'; readonly warning: string }
   /** The restart is over here, including its rollback. */
   | {
       readonly type: 'settled'
@@ -54,7 +80,7 @@ export type ReleaseEffect =
   | { readonly type: 'remember'; readonly good: Release; readonly rejected?: Release }
 
 interface Restart extends RestartOrder {
-  /** `watching`: all replicas are replaced, but the lead has moved within the last trial period. `converging`: after the commit. */
+  /** `watching`: all replicas are replaced, but the lead has moved within the last trial period, or the release bakes. `converging`: after the commit. */
   phase: 'resolving' | 'replacing' | 'watching' | 'passed' | 'rollingBack' | 'converging'
   /** Set if the agent catches up with a restart that it has missed. Only a folder of this name will do. */
   readonly folder?: string | undefined
@@ -68,17 +94,23 @@ interface Restart extends RestartOrder {
 /** How often an agent that has missed a restart looks whether its link names the committed folder. */
 export const CATCH_UP_INTERVAL_MS = 5_000
 const CATCH_UP_TRIAL_MS = 2_000
+const BOOT_ROLLBACK: RestartOrder = { id: 'boot', trialMs: 0, awaitsCommit: false, isCanary: false }
 
 const OWN_FOLDER =
   'give each release its own folder, for example with git worktree, and move a link such as current'
 
 /** Each step ends at its first effects. The supervisor sends `changed` until a step has none. */
 export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
-  wakeAtMs: number | undefined
+  bake: BakeReport | undefined
   /** The last committed release. With `rollback`, healing and scaling start it. */
   good: Release | undefined
   readonly #table: TableView
   readonly #mixed = new MixedReleases()
+  readonly #judge = new ReleaseJudge()
+  #wakeAtMs: number | undefined
+  #bootTrial: BootTrial | undefined
+  /** Why the agent has given up the release on disk since its start. */
+  #bootProblem: string | undefined
   #queue: readonly RestartOrder[] = []
   #current: Restart | undefined
   /** The release of the latest restart, whatever its outcome. */
@@ -87,6 +119,7 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
   /** The latest full restart that needs no catching up. */
   #settledId: string | undefined
   #catchUpAtMs = 0
+  #nowMs = 0
   /** Why this host does not run the release of the last full restart. */
   #whyBehind: string | undefined
   #failedRollback: string | undefined
@@ -97,6 +130,11 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
     this.#table = table
   }
 
+  get wakeAtMs(): number | undefined {
+    const earliestMs = Math.min(this.#wakeAtMs ?? Infinity, this.#judge.wakeAtMs ?? Infinity)
+    return earliestMs === Infinity ? undefined : earliestMs
+  }
+
   get #isPinned(): boolean {
     return this.#table.settings.rollback
   }
@@ -104,6 +142,16 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
   /** The release for the healer's next launch. `undefined`: the files on disk. */
   get pinned(): Release | undefined {
     return this.#isPinned ? this.good : undefined
+  }
+
+  /** The release for the agent's next start. It differs from `good` until a release that no restart has accepted is up. */
+  get proven(): Release | undefined {
+    return this.#bootTrial?.hasStarted === false ? this.#bootTrial.fallback : this.good
+  }
+
+  /** Whether this host may run a newer release than the last full restart has deployed. */
+  get isAhead(): boolean {
+    return this.#bootTrial !== undefined || this.good?.info.isCanary === true
   }
 
   get committed(): CommittedRelease | undefined {
@@ -142,19 +190,24 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
     return {
       failedRollback: this.#failedRollback,
       mixed:
-        mixed && `${mixed}; ${this.#whyBehind ?? 'restart the program to give all replicas one release'}`,
+        this.#bootProblem ??
+        findUnmovedLink(own, { ...this.#fleet, isRestarting }) ??
+        (mixed && `${mixed}; ${this.#whyBehind ?? 'restart the program to give all replicas one release'}`),
     }
   }
 
   step(event: ReleaseEvent & { readonly nowMs: number }): readonly ReleaseEffect[] {
-    this.wakeAtMs = undefined
+    this.#wakeAtMs = undefined
     const leaders = [...this.#table.running.values()].filter(
       ({ state, reports }) => state !== 'exited' && reports.leads.length > 0,
     )
     const ids = leaders.map(({ id }) => id).join()
     if (ids !== this.#leaders.ids) this.#leaders = { ids, sinceMs: event.nowMs }
-    const effects = this.#handle(event, event.nowMs)
-    return effects.length > 0 ? effects : this.#advance(event.nowMs)
+    this.#nowMs = event.nowMs
+    const handled = this.#handle(event, event.nowMs)
+    const effects = handled.length > 0 ? handled : this.#advance(event.nowMs)
+    this.#judge.setRestarting(this.#fleet.isRestarting || this.progress !== undefined, event.nowMs)
+    return effects
   }
 
   #handle(event: ReleaseEvent, nowMs: number): readonly ReleaseEffect[] {
@@ -162,6 +215,14 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
       case 'started':
         this.good = event.release
         this.#settledId = event.settledId
+        this.#bootTrial = event.fallback && new BootTrial(event.release, event.fallback)
+        this.#bootProblem = event.problem && this.#describeFallback(event.problem)
+        return []
+      case 'counted':
+        this.#judge.count(event.release, event.tallies, nowMs)
+        return []
+      case 'metered':
+        this.#reportBake()
         return []
       case 'restart':
         this.#queue = [...this.#queue, event]
@@ -184,19 +245,87 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
 
   #advance(nowMs: number): readonly ReleaseEffect[] {
     const restart = this.#current
+    const rise = this.#judge.findRise(nowMs, restart?.phase === 'watching' && nowMs >= restart.watchUntilMs!)
+    const effects = rise === undefined ? this.#watchBoot(nowMs) : this.#onRise(rise)
+    if (effects.length > 0) return effects
     if (restart === undefined) return this.#begin(nowMs)
     if (restart.phase !== 'watching' && restart.phase !== 'passed') return []
     const failure = restart.failure === undefined ? firstFailure(restart.successors) : undefined
-    // After its answer, only the caller can tell whether the failure came before the commit.
-    if (failure !== undefined)
-      return [...this.#fail(restart, failure), ...(restart.phase === 'passed' ? [] : this.#reject(restart))]
+    if (failure !== undefined) return this.#stop(restart, failure)
     if (restart.phase === 'passed') return []
     if (nowMs < restart.watchUntilMs!) {
-      this.wakeAtMs = restart.watchUntilMs
+      this.#wakeAtMs = restart.watchUntilMs
       return []
     }
     restart.phase = 'passed'
+    if (restart.bakeMs !== undefined) restart.warnings.push(...this.#blindSpots(restart))
     return [this.#answer(restart), ...(restart.awaitsCommit ? [] : this.#commit(restart))]
+  }
+
+  #onRise(rise: string): readonly ReleaseEffect[] {
+    const restart = this.#current
+    if (restart === undefined || restart.phase === 'resolving' || restart.phase === 'converging')
+      return [{ type: 'warn', warning: rise }]
+    if (restart.bakeMs !== undefined) return this.#stop(restart, `the restart has stopped, because ${rise}`)
+    restart.warnings.push(rise)
+    // An earlier answer would tell the caller that this host has passed.
+    return restart.phase === 'passed' ? [this.#answer(restart)] : []
+  }
+
+  /** After its answer, only the caller can tell whether a failure came before the commit. */
+  #stop(restart: Restart, failure: string): readonly ReleaseEffect[] {
+    const answer = this.#fail(restart, failure)
+    if (restart.phase === 'replacing') return [...answer, { type: 'cancel' }]
+    return restart.phase === 'watching' ? [...answer, ...this.#reject(restart)] : answer
+  }
+
+  /** Names what a bake cannot see on this host. */
+  #blindSpots({ successors }: Restart): readonly string[] {
+    const isOld = successors.some(({ reports }) => reports.nodeIds.length > 0 && !reports.countsAttempts)
+    return [
+      ...(this.#table.settings.hasStablePort
+        ? []
+        : ['only crashes and tasks are judged, because the program has no stable port']),
+      ...(isOld ? ['tasks are not judged, because the new release uses a Conclave older than 0.9.0'] : []),
+    ]
+  }
+
+  #reportBake(): void {
+    const { id, bakeMs, release } = this.#current ?? {}
+    if (bakeMs !== undefined && release !== undefined) this.bake = { id: id!, ...this.#judge.comparison }
+  }
+
+  /** Rolls the release of a `BootTrial` back, unless a restart is about to decide. */
+  #watchBoot(nowMs: number): readonly ReleaseEffect[] {
+    const trial = this.#bootTrial
+    if (trial === undefined) return []
+    const { release, hasStarted } = trial
+    const crash = trial.observe(this.#table.running.values(), nowMs)
+    if (trial.hasStarted && !hasStarted) return [{ type: 'remember', good: release }]
+    const isRejected = !this.#fleet.isRestarting && this.#isRejectedElsewhere(trial)
+    if (this.#current !== undefined || (crash === undefined && !isRejected)) return []
+    const failure =
+      crash === undefined ? 'another host has rejected it' : `${release.info.folder} has failed: ${crash}`
+    const remember = this.#endBootTrial(trial)
+    if (crash !== undefined) this.#bootProblem = this.#describeFallback(failure)
+    this.#current = { ...BOOT_ROLLBACK, phase: 'rollingBack', release, failure, successors: [], warnings: [] }
+    return [remember, { type: 'rollingBack', to: trial.fallback, failure }, this.#convergeOn(trial.fallback)]
+  }
+
+  #isRejectedElsewhere({ release: { info } }: BootTrial): boolean {
+    const { rejected = [], last } = this.#fleet
+    return rejected.includes(info.folder) && last?.folder !== info.folder
+  }
+
+  #endBootTrial({ release, fallback }: BootTrial): ReleaseEffect {
+    this.#bootTrial = undefined
+    this.good = fallback
+    this.#settledId = fallback.info.restartId
+    return { type: 'remember', good: fallback, rejected: release }
+  }
+
+  #describeFallback(reason: string): string {
+    return `the agent runs the last good release, ${this.good!.info.folder}, until the next restart, because ${reason}`
   }
 
   #begin(nowMs: number): readonly ReleaseEffect[] {
@@ -224,7 +353,7 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
         awaitsCommit: false,
         isCanary: false,
       }
-    this.wakeAtMs = this.#catchUpAtMs
+    this.#wakeAtMs = this.#catchUpAtMs
     return undefined
   }
 
@@ -251,10 +380,12 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
     const release = { ...onDisk, info: { ...onDisk.info, restartId: id, ...(isCanary && { isCanary }) } }
     Object.assign(restart, { phase: 'replacing', release })
     this.#attempted = release
+    this.#judge.begin(release, nowMs)
+    this.#reportBake()
     const rollout: Rollout = { kind: 'restart', trialMs, takesTurns: folder !== undefined }
     if (!this.#isPinned) return [{ type: 'rollOut', rollout }]
     return [
-      { type: 'remember', good: this.good!, rejected: release },
+      { type: 'remember', good: this.proven!, rejected: release },
       { type: 'rollOut', rollout: { ...rollout, release } },
     ]
   }
@@ -271,7 +402,7 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
       case 'resolving':
         return this.#fail(restart, failure)
       case 'replacing':
-        return [...this.#fail(restart, failure), { type: 'cancel' }]
+        return this.#stop(restart, failure)
       case 'watching':
       case 'passed':
         if (isCommitted) return this.#commit(restart)
@@ -293,11 +424,12 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
     if (restart.phase !== 'replacing') return this.#settle(restart)
     restart.warnings.push(...warnings)
     if (restart.failure !== undefined) return this.#reject(restart)
+    const bakeMs = restart.awaitsCommit || successors.length === 0 ? 0 : (restart.bakeMs ?? 0)
     // Without a leader trial, or after a crash, the new code may only just have begun to lead.
     Object.assign(restart, {
       phase: 'watching',
       successors,
-      watchUntilMs: this.#leaders.sinceMs + restart.trialMs,
+      watchUntilMs: Math.max(this.#leaders.sinceMs + restart.trialMs, this.#nowMs + bakeMs),
     })
     return []
   }
@@ -313,8 +445,10 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
     this.good = good
     // A canary is the operator's choice, so no catching up may replace it.
     this.#settledId = restart.isCanary ? this.#fleet.last?.id : restart.id
-    this.#whyBehind = undefined
+    this.#whyBehind = this.#bootTrial = this.#bootProblem = undefined
     restart.failure = undefined
+    this.#reportBake()
+    this.#judge.commit(this.#nowMs)
     if (!this.#isPinned) return this.#settle(restart)
     // Healing and scaling have started the old release until now.
     restart.phase = 'converging'
@@ -322,7 +456,11 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
   }
 
   #reject(restart: Restart): readonly ReleaseEffect[] {
+    this.#judge.reject()
     if (!this.#isPinned) return this.#settle(restart)
+    const trial = this.#bootTrial
+    const remember =
+      trial !== undefined && this.#isRejectedElsewhere(trial) ? [this.#endBootTrial(trial)] : []
     const [good, release] = [this.good!, restart.release!]
     if (restart.folder !== undefined) this.#whyBehind = `this host has failed to catch up: ${restart.failure}`
     const isInPlace = good.path === release.path
@@ -336,7 +474,12 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
     const answer = isInPlace ? [this.#answer(restart)] : []
     if (isInPlace && hasSameRecipe) return [...answer, ...this.#settle(restart)]
     restart.phase = 'rollingBack'
-    return [...answer, { type: 'rollingBack', to: good, failure: restart.failure! }, this.#convergeOn(good)]
+    return [
+      ...remember,
+      ...answer,
+      { type: 'rollingBack', to: good, failure: restart.failure! },
+      this.#convergeOn(good),
+    ]
   }
 
   #convergeOn(release: Release): ReleaseEffect {

@@ -76,6 +76,21 @@ export interface FullRestart {
   readonly id: string
   /** The name of the release's folder. Absent if the hosts name it differently. */
   readonly folder?: string | undefined
+  /** The hosts whose links had not moved with the others, each with the folder that it has kept. */
+  readonly behind?: readonly (readonly [host: string, folder: string])[] | undefined
+}
+
+/** What a restart would find on one host's disk. @internal */
+export interface DiskState {
+  /** The name of the folder that a restart would start. */
+  readonly folder: string
+  /**
+   * Where the link leads: to a `new` folder, a `rejected` one, the `same` as the running release, or to a `missing` one. `ahead`
+   * is like `same`, but no full restart has deployed that release. Absent if the working folder has no link.
+   */
+  readonly link?: 'new' | 'rejected' | 'same' | 'ahead' | 'missing' | undefined
+  /** The name of the folder that a rollback would need, if that folder is gone. */
+  readonly goneFolder?: string | undefined
 }
 
 /** The release that a host has last committed. @internal */

@@ -7,6 +7,7 @@ import { assert, type Endpoint, type Machine, type Random } from '@conclave/core
 import { USAGE_EXIT_CODE } from './ending.ts'
 import { FailureHistory } from './failure-history.ts'
 import { HealerMachine, type HealerDecision, type HealerEvent } from './healer-machine.ts'
+import type { Latencies } from './latencies.ts'
 import type { Release } from './release.ts'
 import { ReleaseMachine, type ReleaseEffect, type ReleaseEvent } from './release-machine.ts'
 import type { Repair } from './repairs.ts'
@@ -22,6 +23,7 @@ import {
 } from './replica-table.ts'
 import { RolloutMachine, type RolloutEffect, type RolloutEvent } from './rollout-machine.ts'
 import type { SupervisorSettings } from './settings.ts'
+import { TrafficMeter, type HostTraffic } from './traffic-meter.ts'
 
 export type SupervisorEvent =
   | ({ readonly type: 'desired' } & Desire)
@@ -36,8 +38,15 @@ export type SupervisorEvent =
   | { readonly type: 'released'; readonly id: number }
   /** A replica without a pinned release starts from these files. */
   | { readonly type: 'located'; readonly id: number; readonly onDisk: Release }
+  /** The stable port has passed these responses on. `id` is absent if their replica has ended. */
+  | {
+      readonly type: 'answered'
+      readonly id: number | undefined
+      readonly failures: number
+      readonly latencies: Latencies
+    }
   | Extract<RolloutEvent, { type: 'measured' }>
-  | Exclude<ReleaseEvent, { type: 'failed' | 'finished' | 'changed' }>
+  | Exclude<ReleaseEvent, { type: 'failed' | 'finished' | 'changed' | 'counted' | 'metered' }>
   /** Answers `askTurn`. */
   | { readonly type: 'turn' }
   /** Answers `closePort`. No further request can arrive. */
@@ -57,6 +66,8 @@ export type SupervisorEffect =
   | ({ readonly type: 'decided' } & HealerDecision)
   | Extract<RolloutEffect, { type: 'repairing' | 'spared' | 'handOver' | 'askTurn' }>
   | { readonly type: 'endTurn' }
+  /** `traffic` has a new report. */
+  | { readonly type: 'metered' }
   | Exclude<ReleaseEffect, { type: 'rollOut' | 'cancel' }>
   /** Answers `close`. */
   | { readonly type: 'closed' }
@@ -75,6 +86,7 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
   readonly #releases: ReleaseMachine
   readonly #healer: HealerMachine
   readonly #rollout: RolloutMachine
+  readonly #meter = new TrafficMeter()
   #life: 'open' | 'closing' | 'closed' = 'open'
   #port: 'open' | 'closing' | 'closed'
   #routes: readonly Endpoint[] = []
@@ -103,8 +115,12 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
     return this.#releases
   }
 
+  get traffic(): HostTraffic | undefined {
+    return this.#meter.report
+  }
+
   get wakeAtMs(): number | undefined {
-    const deciders = this.#life === 'open' ? [this.#healer, this.#rollout, this.#releases] : []
+    const deciders = this.#life === 'open' ? [this.#healer, this.#rollout, this.#releases, this.#meter] : []
     const times = [...deciders, ...this.#table.running.values()].map(({ wakeAtMs = Infinity }) => wakeAtMs)
     const earliestMs = Math.min(...times, this.#isKeeping ? this.#keepUntilMs! : Infinity)
     return earliestMs === Infinity ? undefined : earliestMs
@@ -145,6 +161,11 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
         for (const [id, memoryBytes] of event.memory)
           this.#onReplicaEvent(table.running.get(id), { type: 'measured', memoryBytes })
         return void this.#roll(event)
+      case 'answered': {
+        const tallies = this.#meter.countResponses(event.failures, event.latencies, this.#nowMs)
+        const replica = event.id === undefined ? undefined : table.running.get(event.id)
+        return void this.#deploy({ type: 'counted', release: replica?.release, tallies })
+      }
       case 'located':
         table.running.get(event.id)!.release = this.#releases.identify(event.onDisk)
         return
@@ -166,11 +187,18 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
       case 'woke':
         for (const replica of table.running.values()) this.#tell(replica, { type: 'woke' })
         if ((this.#healer.wakeAtMs ?? Infinity) <= this.#nowMs) this.#heal({ type: 'woke' })
+        if (!this.#meter.onWake(this.#nowMs)) return
+        this.#deploy({ type: 'metered' })
+        this.#effects.push({ type: 'metered' })
     }
   }
 
   #onReplicaEvent(replica: ReplicaView | undefined, event: ReplicaEvent): void {
     if (replica === undefined || replica.state === 'exited') return
+    if (event.type === 'reported' && event.report.type === 'attempts') {
+      const tallies = this.#meter.countAttempts(event.report, this.#nowMs)
+      return void this.#deploy({ type: 'counted', release: replica.release, tallies })
+    }
     this.#tell(replica, event)
     if (event.type === 'probed') this.#roll({ type: 'probed', replica, listens: event.host !== undefined })
     if (event.type !== 'exited') return

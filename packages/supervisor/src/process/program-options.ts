@@ -29,11 +29,15 @@ interface CheckedReplica {
   readonly place: number
   readonly port: number
   readonly findHost: () => Promise<string | undefined>
+  /** The folder of a pinned release. */
+  readonly folder: string | undefined
 }
 
 /** @internal */
 export interface RecipeSource {
   readonly first: Recipe
+  /** Set if the files on disk are unusable, so `first` comes from the last good release. It gives the reason. */
+  readonly problem?: string | undefined
   /**
    * Reads the files again, and rejects if they are broken. `relocate` gets the real path of each file, and returns the path to read
    * instead.

@@ -1,50 +1,38 @@
-import { createHash } from 'node:crypto'
-import { existsSync, lstatSync, readFileSync } from 'node:fs'
-import { basename, dirname, join, sep } from 'node:path'
-import {
-  isRecord,
-  messageOf,
-  movePath,
-  parseJson,
-  realPathOf,
-  WorkingFolder,
-  type Logger,
-} from '@conclave/core'
-import type { FullRestart, ReleaseInfo } from '../machines/status.ts'
+import { existsSync, lstatSync, rmSync } from 'node:fs'
+import { basename, dirname, sep } from 'node:path'
+import { messageOf, movePath, realPathOf, WorkingFolder, type Logger } from '@conclave/core'
+import type { FleetReleases } from '../machines/mixed-releases.ts'
+import type { FirstRelease } from '../machines/release-machine.ts'
+import type { DiskState, ReleaseInfo } from '../machines/status.ts'
 import type { ProgramOptions } from './program-options.ts'
-import type { Recipe, Release } from '../machines/release.ts'
+import { haveSameRecipe, type Recipe, type Release } from '../machines/release.ts'
 import { isCommand } from './node-process.ts'
-import { stateFolder, writeStateFile } from './state-file.ts'
+import { memoryFileOf, readMemory, writeMemory, type ReleaseMemory } from './release-memory.ts'
 
 const MAX_REJECTED = 20
-
-/** The real paths that an agent remembers for its next start. */
-interface Memory {
-  readonly good?: string | undefined
-  readonly rejected: readonly string[]
-}
 
 /** Reads releases from this host's disk. It never copies or changes their files. */
 export class ReleaseFiles {
   folder: WorkingFolder
+  /** See `SupervisorSnapshot.rejectedFolder`. */
+  rejectedFolder: string | undefined
   readonly #options: ProgramOptions
   readonly #logger: Logger
   readonly #hasLink: boolean
-  readonly #memoryFile: string | undefined
+  readonly #memoryFile: string
   /** The latest recipe that could be read. */
   #recipe: Recipe
   /** The recipe in the folder of the last good release, if the agent starts while another release is on disk. */
   #goodRecipe: Recipe | undefined
 
   constructor(options: ProgramOptions, cluster: string, logger: Logger) {
-    const { rollback = false, name = '', recipes } = options
+    const { name = '', recipes } = options
     this.#options = options
     this.#logger = logger
     this.#recipe = recipes?.first ?? { variables: {} }
     this.folder = new WorkingFolder(this.#recipe.folder)
-    this.#hasLink = this.folder.path !== realPathOf(this.folder.path)
-    const key = createHash('sha256').update([cluster, name, this.folder.path].join('\n')).digest('hex')
-    if (rollback) this.#memoryFile = join(stateFolder(), `${key.slice(0, 16)}.json`)
+    this.#hasLink = leadsThroughLink(this.folder.path)
+    this.#memoryFile = memoryFileOf(cluster, name, this.folder.path)
   }
 
   /** How to run the files on disk. */
@@ -89,40 +77,64 @@ export class ReleaseFiles {
     return { release, warnings: [...warnings, ...this.#unpinnedWords(release)] }
   }
 
-  /** Call this before `first` or `resume`. It reads the recipe of the last good release, in case that release must run. */
-  async prepare(): Promise<void> {
-    const { path } = this.onDisk()
-    const { good = path, rejected } = this.#recall()
-    if (good === path || !(rejected.includes(path) || this.#options.startOffline === true)) return
-    const [from, to] = withoutCommonEnd(path, good)
-    const relocate = (file: string): string => movePath(file, from, to)
-    this.#goodRecipe = await this.#options.recipes?.read({ relocate, warn: () => {} }).catch(() => undefined)
+  /** Says what a restart would find. `good` is the running release. */
+  inspect(good: Release, isAhead: boolean): DiskState {
+    const onDisk = this.onDisk()
+    const linkOf = (): DiskState['link'] => {
+      if (!this.has(onDisk)) return 'missing'
+      if (onDisk.path === good.path) return isAhead ? 'ahead' : 'same'
+      return this.#recall().rejected.includes(onDisk.path) ? 'rejected' : 'new'
+    }
+    return {
+      folder: onDisk.info.folder,
+      link: this.comparesFolders ? linkOf() : undefined,
+      goneFolder: this.#options.rollback === true && !this.has(good) ? good.info.folder : undefined,
+    }
   }
 
-  /** Chooses the release for the agent's start. It avoids a rejected folder, unless the fleet has since committed it. */
-  first(last: FullRestart | undefined): Release {
+  /** Resolves with the variables that the agent's next start would give the `good` release, if they differ from its own. */
+  async changedAtBoot(good: Release): Promise<Recipe['variables'] | undefined> {
+    const { variables } = (await this.#recipeAt(good.path)) ?? good
+    return haveSameRecipe({ variables }, { variables: good.variables }) ? undefined : variables
+  }
+
+  /** Call this before `first` or `resume`. It reads the recipe of the last good release, in case that release must run. */
+  async prepare(): Promise<void> {
+    // A memory that is no longer updated would name an ever older release.
+    if (this.#options.rollback !== true) return this.#forget()
+    const { path } = this.onDisk()
+    const { good = path } = this.#recall()
+    if (good !== path) this.#goodRecipe = await this.#recipeAt(good)
+  }
+
+  /** Chooses the release for the agent's start. It avoids a folder that any host has rejected, unless the fleet has since committed it. */
+  first({ last, rejected: rejectedElsewhere = [] }: Partial<FleetReleases>): FirstRelease {
     const onDisk = this.onDisk()
-    if (this.#options.rollback !== true) return onDisk
+    if (this.#options.rollback !== true) return { release: onDisk }
     for (const warning of this.#unpinnedWords(onDisk)) this.#logger.log('warn', warning)
     const { good = onDisk.path, rejected } = this.#recall()
-    if (good !== onDisk.path && last?.folder !== onDisk.info.folder) {
-      const fields = { good, onDisk: onDisk.path }
-      if (rejected.includes(onDisk.path) && existsSync(good)) {
-        this.#logger.log(
-          'warn',
-          'the release on disk was rejected, so the agent starts the last good release',
-          fields,
-        )
-        return this.#releaseAt(good, this.#goodRecipe ?? this.#recipe)
-      }
-      this.#logger.log(
-        'warn',
-        'the agent starts the release on disk, although no restart has accepted it',
-        fields,
-      )
+    if (good === onDisk.path || !existsSync(good)) {
+      this.remember(onDisk)
+      return { release: onDisk }
     }
-    this.remember(onDisk)
-    return onDisk
+    const lastGood = this.#releaseAt(good, this.#goodRecipe ?? this.#recipe)
+    const warn = (message: string): void => this.#logger.log('warn', message, { good, onDisk: onDisk.path })
+    const problem = this.has(onDisk)
+      ? this.#options.recipes?.problem
+      : `${this.folder.path} leads to no folder`
+    if (problem !== undefined) {
+      warn('the release on disk cannot start, so the agent starts the last good release')
+      return { release: lastGood, problem }
+    }
+    const { folder } = onDisk.info
+    if (last?.folder === folder) return { release: onDisk, fallback: lastGood }
+    if (!rejected.includes(onDisk.path) && !rejectedElsewhere.includes(folder)) {
+      warn('the agent starts the release on disk, although no restart has accepted it')
+      return { release: onDisk, fallback: lastGood }
+    }
+    warn('the release on disk was rejected, so the agent starts the last good release')
+    this.remember(lastGood, onDisk)
+    return { release: lastGood }
   }
 
   /** Chooses the release for a start without servers. Nobody can say whether the fleet has accepted a new folder, so a pinned release stays. */
@@ -141,13 +153,12 @@ export class ReleaseFiles {
 
   /** A file that cannot be written only costs the memory, so it stops nothing. */
   remember(good: Release, rejected?: Release): void {
-    const file = this.#memoryFile
-    if (file === undefined) return
     const paths = new Set([...this.#recall().rejected, rejected?.path ?? good.path])
     paths.delete(good.path)
-    const memory: Memory = { good: good.path, rejected: [...paths].slice(-MAX_REJECTED) }
+    if (rejected?.path !== good.path) this.rejectedFolder = rejected?.info.folder
     try {
-      writeStateFile(file, JSON.stringify({ format: 1, ...memory }))
+      const memory = { link: this.folder.path, good: good.path, rejected: [...paths].slice(-MAX_REJECTED) }
+      writeMemory(this.#memoryFile, memory)
     } catch (error) {
       this.#logger.log(
         'warn',
@@ -159,16 +170,23 @@ export class ReleaseFiles {
     }
   }
 
-  #recall(): Memory {
+  #recall(): ReleaseMemory {
+    return this.#options.rollback === true ? readMemory(this.#memoryFile) : { rejected: [] }
+  }
+
+  #forget(): void {
     try {
-      const value = parseJson(readFileSync(this.#memoryFile!))
-      const { good, rejected } = isRecord(value) ? value : {}
-      if (typeof good === 'string' && Array.isArray(rejected))
-        return { good, rejected: rejected.filter(path => typeof path === 'string') }
+      rmSync(this.#memoryFile, { force: true })
     } catch {
-      // The agent has not run here before.
+      // An agent without `rollback` may have no folder for its state.
     }
-    return { rejected: [] }
+  }
+
+  /** Reads the recipe as if the link led to this real path. Resolves with `undefined` if that fails. */
+  async #recipeAt(path: string): Promise<Recipe | undefined> {
+    const [from, to] = withoutCommonEnd(this.onDisk().path, path)
+    const relocate = (file: string): string => movePath(file, from, to)
+    return this.#options.recipes?.read({ relocate, warn: () => {} }).catch(() => undefined)
   }
 
   #releaseAt(path: string, { variables, command, conventions }: Recipe): Release {
@@ -190,6 +208,12 @@ export class ReleaseFiles {
       ? [`the command names a path through ${link}, which defeats a rollback; use a relative path`]
       : []
   }
+}
+
+/** A link that dangles counts too. */
+function leadsThroughLink(path: string): boolean {
+  if (existsSync(path) || dirname(path) === path) return path !== realPathOf(path)
+  return lstatSync(path, { throwIfNoEntry: false }) !== undefined || leadsThroughLink(dirname(path))
 }
 
 /** Removes the last names of two paths as long as they are equal. */

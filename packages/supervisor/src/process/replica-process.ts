@@ -103,6 +103,7 @@ export class ReplicaProcess {
         place: this.#replica.place,
         port,
         findHost: () => findListener(port),
+        folder: cwd,
       })
       this.#monitor = health && new HealthMonitor(platform, health)
       if (this.#isEnding) return { exit: { code: null, signal: 'SIGTERM' }, hasSurvivors: false }

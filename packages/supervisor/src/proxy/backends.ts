@@ -2,6 +2,7 @@ import { deferred, type Deferred, type Endpoint } from '@conclave/core'
 import { ConnectionPool } from './connection-pool.ts'
 import { FailurePenalty, PenaltyDuration } from './failure-penalty.ts'
 import type { BackendEvent } from './messages.ts'
+import { ResponseCounter } from './response-counter.ts'
 
 const REFUSAL_REPORT_INTERVAL_MS = 1_000
 /** Shares of `maxPending`. The gap keeps a replica at the threshold from causing an event for each request. */
@@ -43,6 +44,7 @@ export class Backend {
   readonly #open: RequestEntry[] = []
   readonly #settings: BackendSettings
   readonly #penaltyDuration: PenaltyDuration
+  readonly #counter: ResponseCounter
   #pending = 0
   #settled: Deferred<void> | undefined
   #onDrained: (() => void) | undefined
@@ -56,6 +58,7 @@ export class Backend {
     this.penalty = new FailurePenalty(penaltyDuration, settings.maxPending)
     this.#settings = settings
     this.#penaltyDuration = penaltyDuration
+    this.#counter = new ResponseCounter(endpoint.port, settings.onEvent)
   }
 
   /** The number of open requests whose response has not begun. */
@@ -84,13 +87,20 @@ export class Backend {
     return entry
   }
 
-  onResponse(entry: RequestEntry, status: number): void {
+  onResponse(entry: RequestEntry, status: number, isCounted: boolean): void {
     const since = entry.pendingSince
     if (since === undefined) return
+    const latencyMs = this.#settings.now() - since
     this.#endPending(entry)
+    if (isCounted) this.#counter.add(status >= 500, latencyMs)
     if (status >= 500) return this.onFailure()
     this.penalty.onSuccess()
-    this.#penaltyDuration.onSuccess(this.#settings.now() - since)
+    this.#penaltyDuration.onSuccess(latencyMs)
+  }
+
+  /** Counts a request that the replica has left without a response. */
+  countFailure(pendingSince: number): void {
+    this.#counter.add(true, this.#settings.now() - pendingSince)
   }
 
   onFailure(): void {

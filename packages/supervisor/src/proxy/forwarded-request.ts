@@ -9,12 +9,15 @@ import { WebSocketTunnel } from './websocket-tunnel.ts'
 
 const SAFE_METHODS = new Set(['GET', 'HEAD', 'OPTIONS'])
 const EVENT_STREAM = /^text\/event-stream\s*(?:;|$)/i
+/** A replica sets this header on a 503 after the lead or a shard has moved. The caller then tries the new owner. */
+const NOT_LEADER_HEADER = 'conclave-not-leader'
 export const NO_HEALTHY_REPLICA = 'no replica is healthy'
 
 export interface ProxyContext {
   readonly backends: Backends
   readonly trustProxy: boolean
   readonly idleTimeoutMs: number
+  readonly uncountedPaths: readonly string[]
   readonly onFailure: (reason: string) => void
 }
 
@@ -28,6 +31,7 @@ export class ForwardedRequest implements OpenRequest, ConnectionUser {
   readonly #response: ServerResponse
   readonly #isWebSocket: boolean
   readonly #hasBody: boolean
+  readonly #isCounted: boolean
   readonly #tried: Backend[] = []
   #entry: RequestEntry | undefined
   #connection: ReplicaConnection | undefined
@@ -53,6 +57,7 @@ export class ForwardedRequest implements OpenRequest, ConnectionUser {
     this.#response = response
     this.#isWebSocket = isWebSocket
     this.#hasBody = hasBody(request)
+    this.#isCounted = !context.uncountedPaths.some(path => hasPath(request.url!, path))
     this.#mayRepeat = SAFE_METHODS.has(request.method!) && !this.#hasBody
   }
 
@@ -130,7 +135,7 @@ export class ForwardedRequest implements OpenRequest, ConnectionUser {
   #onBroken(reason: string, error?: NodeJS.ErrnoException): void {
     if (this.#response.headersSent) return this.#fail(502, reason)
     const { backends } = this.#context
-    const { backend } = this.#entry!
+    const { backend, pendingSince } = this.#entry!
     const { hasConnected: wasSent, idleSinceMs } = this.#connection!
     // A healthy replica may just have closed an idle connection.
     const wasReused = idleSinceMs !== undefined
@@ -141,16 +146,18 @@ export class ForwardedRequest implements OpenRequest, ConnectionUser {
     if (!wasSent || this.#mayRepeat)
       next = backends.pick(this.#tried) ?? (wasReused ? backends.pick([]) : undefined)
     if (wasSent) this.#mayRepeat = false
-    if (next !== undefined) this.#send(next)
-    else if (wasSent) this.#fail(502, reason)
-    else this.#fail(503, 'no replica accepts a connection')
+    if (next !== undefined) return this.#send(next)
+    if (!wasSent) return this.#fail(503, 'no replica accepts a connection')
+    if (this.#isCounted) backend.countFailure(pendingSince!)
+    this.#fail(502, reason)
   }
 
   /** Returns false if the request has failed instead. */
   #writeHead({ status, reason, headers, isKeepAlive }: ResponseHead): boolean {
     const response = this.#response
     const sorted = sortHeaders(headers)
-    this.#entry!.backend.onResponse(this.#entry!, status)
+    const hasMoved = status >= 500 && findHeader(headers, NOT_LEADER_HEADER) !== undefined
+    this.#entry!.backend.onResponse(this.#entry!, status, this.#isCounted && !hasMoved)
     if (sorted.codings.length > 0 && !response.useChunkedEncodingByDefault) {
       this.#fail(502, "the replica's transfer coding needs a client with HTTP/1.1")
       return false
@@ -202,7 +209,7 @@ export class ForwardedRequest implements OpenRequest, ConnectionUser {
     if (!this.#isWebSocket) return this.#fail(502, "the replica's response is malformed: Unrequested upgrade")
     const client = this.#request.socket
     const tunnel = new WebSocketTunnel(client, this.#connection!)
-    this.#entry!.backend.onResponse(this.#entry!, status)
+    this.#entry!.backend.onResponse(this.#entry!, status, this.#isCounted)
     this.#response.removeAllListeners('timeout').on('timeout', () => client.destroy())
     client.write(encodeHead(`HTTP/1.1 101 ${reason}`, headers), 'latin1')
     tunnel.start(firstBytes)
@@ -242,6 +249,10 @@ export class ForwardedRequest implements OpenRequest, ConnectionUser {
 
   #onTimeout(): void {
     const hasBegun = this.#response.headersSent
+    const { backend, pendingSince } = this.#entry ?? {}
+    // An unfinished upload may be the client's fault.
+    if (pendingSince !== undefined && this.#isCounted && this.#request.complete)
+      backend!.countFailure(pendingSince)
     if (this.#entry !== undefined) this.#fail(504, 'the request was idle for too long')
     if (hasBegun) this.#destroyClient()
   }
@@ -291,4 +302,8 @@ export class ForwardedRequest implements OpenRequest, ConnectionUser {
     if (this.#isCloseDelimited && !client.destroyed) client.resetAndDestroy()
     else client.destroy()
   }
+}
+
+function hasPath(url: string, path: string): boolean {
+  return url.startsWith(path) && (url.length === path.length || url[path.length] === '?')
 }

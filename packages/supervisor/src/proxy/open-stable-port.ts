@@ -134,6 +134,7 @@ class PortHandle implements StablePort, ThreadUser {
         else this.#crowdedPorts.delete(message.port)
         return this.#onEvent(message)
       case 'refused':
+      case 'answered':
         return this.#onEvent(message)
       case 'slowScanner':
         return this.#logger.log(

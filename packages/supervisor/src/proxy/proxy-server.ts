@@ -43,6 +43,7 @@ export function createProxy(
     backends: new Backends({ maxPending: maxPendingRequests, onEvent, now: () => performance.now() }),
     trustProxy: options.trustProxy === true,
     idleTimeoutMs,
+    uncountedPaths: options.uncountedPaths ?? [],
     onFailure,
   }
   const check = new ConnectedCheck(options.connectedPath, context.backends)

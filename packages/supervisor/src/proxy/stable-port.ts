@@ -6,6 +6,7 @@ import {
   type Logger,
   type OptionNames,
 } from '@conclave/core'
+import type { Latencies } from '../machines/latencies.ts'
 
 /** One HTTP port in front of the healthy replicas of an agent. */
 export interface StablePortOptions {
@@ -26,6 +27,8 @@ export interface StablePortOptions {
    * and has a healthy replica, and otherwise with 503. Default: every path goes to the replicas.
    */
   readonly connectedPath?: string | undefined
+  /** The paths of health checks, which a load balancer may call too. They are no traffic. @internal */
+  readonly uncountedPaths?: readonly string[] | undefined
 }
 
 /** The agent's view of its proxy. @internal */
@@ -54,6 +57,13 @@ export type StablePortEvent =
   | { readonly type: 'bound'; readonly problem: string | undefined }
   /** A routed replica is crowded from more than half of `maxPendingRequests` until it is back at 40 %. */
   | { readonly type: 'crowded'; readonly port: number; readonly isCrowded: boolean }
+  /** The replica's responses since the last such event. */
+  | {
+      readonly type: 'answered'
+      readonly port: number
+      readonly failures: number
+      readonly latencies: Latencies
+    }
 
 /** Rejects with `ListenError`. @internal */
 export type OpenStablePort = (
@@ -70,6 +80,7 @@ const OPTIONS: OptionNames<StablePortOptions> = {
   maxConnections: true,
   idleTimeoutMs: true,
   connectedPath: true,
+  uncountedPaths: true,
 }
 
 /** Throws `UsageError`. @internal */

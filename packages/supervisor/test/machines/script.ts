@@ -1,6 +1,7 @@
 import type { AgentVerdict, ReplicaReport } from '@conclave/core'
 import { StatusReader } from '../../src/status-reader.ts'
 import type { Release } from '../../src/machines/release.ts'
+import type { FirstRelease } from '../../src/machines/release-machine.ts'
 import type { ReplicaEvent } from '../../src/machines/replica-events.ts'
 import type { ReplicaView } from '../../src/machines/replica-machine.ts'
 import type { SupervisorSettings } from '../../src/machines/settings.ts'
@@ -31,7 +32,11 @@ export class Script {
   readonly #hasCheck: boolean
   #log: string[] = []
 
-  constructor({ hasCheck = true, ...settings }: Partial<SupervisorSettings> & { hasCheck?: boolean } = {}) {
+  constructor({
+    hasCheck = true,
+    first = { release: releaseAt('v1') },
+    ...settings
+  }: Partial<SupervisorSettings> & { hasCheck?: boolean; first?: FirstRelease } = {}) {
     const defaults = {
       isCommand: true,
       hasStablePort: true,
@@ -46,7 +51,7 @@ export class Script {
     this.views = new StatusReader(this.machine, 'web-')
     this.#hasCheck = hasCheck
     this.step({ type: 'connection', hasServers: true })
-    this.step({ type: 'started', release: releaseAt('v1'), settledId: undefined })
+    this.step({ type: 'started', ...first, settledId: undefined })
   }
 
   /** Returns a script whose replicas are ready. */
@@ -141,6 +146,11 @@ export class Script {
     this.step({ type: 'measured', memory })
   }
 
+  /** The stable port reports responses of this replica. */
+  answer(id: number | undefined, count: number, failures = 0): void {
+    this.step({ type: 'answered', id, failures, latencies: { 20: count } })
+  }
+
   restart(order: Partial<Extract<SupervisorEvent, { type: 'restart' }>> = {}): void {
     this.step({ type: 'restart', id: 'r', trialMs: 0, awaitsCommit: false, isCanary: false, ...order })
   }
@@ -181,6 +191,10 @@ export class Script {
       case 'handOver':
         this.#log.push(`handOver ${id} of ${effect.election} to ${effect.to}`)
         break
+      case 'warn':
+        this.#log.push(`warn ${effect.warning}`)
+        break
+      case 'metered':
       case 'rollingBack':
       case 'changed':
       case 'decided':

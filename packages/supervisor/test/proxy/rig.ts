@@ -22,10 +22,11 @@ export async function proxyTo(handlers: readonly (RequestListener | null)[], opt
   const ports = await Promise.all(replicas.map(replica => (replica === null ? freePort() : listen(replica))))
   const failures: string[] = []
   const events: StablePortEvent[] = []
+  const counts: Extract<StablePortEvent, { type: 'answered' }>[] = []
   const { server, backends } = createProxy(
     options,
     reason => failures.push(reason),
-    event => events.push(event),
+    event => (event.type === 'answered' ? counts.push(event) : events.push(event)),
   )
   backends.route(ports.map(port => ({ host, port })))
   const port = await freePort()
@@ -56,6 +57,7 @@ export async function proxyTo(handlers: readonly (RequestListener | null)[], opt
     ports,
     backends,
     events,
+    counts,
     failures,
     bindFailures,
     replicas,

@@ -1,6 +1,7 @@
 import { isCount, isRecord, parseJson } from '@conclave/core'
 import type { CopyInfo, FurtherNode, ProgramHealth, ReleaseInfo, RolloutInfo } from '@conclave/supervisor'
 import { isProgramName } from '../znodes/program-records.ts'
+import { decodeReports, type AgentReports } from './agent-reports.ts'
 
 export type { CopyInfo, FurtherNode, ProgramHealth, ReleaseInfo, RolloutInfo }
 
@@ -41,6 +42,8 @@ export interface StoredAgent extends AgentRecord {
   readonly health?: ProgramHealth | undefined
   /** The program has worked, and no copy has ever joined the cluster. */
   readonly onlyServes?: boolean | undefined
+  /** Absent up to 0.8.0. */
+  readonly reports?: AgentReports | undefined
 }
 
 /** The fields that `completeAgent` gives to an agent of any release. */
@@ -81,7 +84,7 @@ export function decodeAgentRecord(data: Uint8Array | null): StoredAgent | undefi
 
 function agentOf(value: Readonly<Record<string, unknown>>): StoredAgent | undefined {
   const { host, pid, capacity, nodes, copies, furtherNodes, runsService, health, onlyServes } = value
-  const { rollsBack, rollout, isStopped, ownReplicas } = value
+  const { rollsBack, rollout, isStopped, ownReplicas, reports } = value
   const isAgent =
     typeof host === 'string' &&
     isCount(pid) &&
@@ -98,6 +101,7 @@ function agentOf(value: Readonly<Record<string, unknown>>): StoredAgent | undefi
     ...(isStopped === true && { isStopped }),
     ...(isCount(ownReplicas) && { ownReplicas }),
     ...(onlyServes === true && { onlyServes }),
+    ...(reports !== undefined && { reports: decodeReports(reports) }),
     ...(Array.isArray(furtherNodes) && { furtherNodes: furtherNodes.filter(isFurtherNode) }),
   }
   return { host, pid, capacity, nodes, ...details }

@@ -11,6 +11,8 @@ const OPTIONS = {
     onWarning: true,
     restartId: true,
     trialMs: true,
+    bakeMs: true,
+    onBake: true,
     signal: true,
   },
   rotateSecret: { signal: true },

@@ -27,10 +27,16 @@ export function programOfRestartRecord(child: string): string | undefined {
 export function decodeRestartRecord(data: Uint8Array | null | undefined, path: string): RestartRecord {
   const value = decodeRecord(data ?? null, path)
   const { last, hosts, isStopped } = isRecord(value) ? value : {}
-  const { id, folder } = isRecord(last) ? last : {}
+  const { id, folder, behind } = isRecord(last) ? last : {}
   return {
     last:
-      typeof id === 'string' ? { id, folder: typeof folder === 'string' ? folder : undefined } : undefined,
+      typeof id === 'string'
+        ? {
+            id,
+            folder: typeof folder === 'string' ? folder : undefined,
+            ...(Array.isArray(behind) && { behind: behind.filter(isHostEntry) }),
+          }
+        : undefined,
     hosts: Array.isArray(hosts) ? hosts.filter(isHostEntry) : [],
     ...(isStopped === true && { isStopped }),
   }

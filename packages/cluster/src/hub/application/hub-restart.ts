@@ -7,7 +7,12 @@ import { checkProgramName } from '../../base/znodes/program-records.ts'
 import { isCommitted } from '../../base/znodes/restart-record.ts'
 import { untilFound } from '../../base/znodes/until-answered.ts'
 import type { ClusterRestartOptions } from '../../operations/fleet/restart-fleet.ts'
-import { decodeRequest, readRestartRecord, restartFailed } from '../../operations/fleet/restart-request.ts'
+import {
+  decodeRequest,
+  readRestartRecord,
+  restartFailed,
+  timesOf,
+} from '../../operations/fleet/restart-request.ts'
 import { RestartWatch } from '../../operations/fleet/restart-watch.ts'
 import type { RestartNews } from '../protocol/procedures.ts'
 import { ONCE, type HubRequests } from './hub-requests.ts'
@@ -24,23 +29,36 @@ export async function restartThroughHub(
   }: { readonly zk: ZooKeeper; readonly layout: ClusterLayout; readonly requests: HubRequests },
   given: ClusterRestartOptions,
 ): Promise<void> {
-  const { signal, onHost, onWarning, name, restartId: _, ...options } = commandOptions('restart', given)
+  const {
+    signal,
+    onHost,
+    onWarning,
+    onBake,
+    name,
+    restartId: _,
+    ...options
+  } = commandOptions('restart', given)
   checkProgramName(name)
+  // JSON would turn NaN and Infinity into null.
+  timesOf({ bakeMs: options.bakeMs })
   const id = uuid(zk.platform.random)
   let hubCommits = false
   const onItem = (news: RestartNews | string): void => {
     if (typeof news === 'string') return onHost?.(news)
     hubCommits = true
+    if ('bake' in news) return onBake?.(news.bake)
     return 'host' in news ? onHost?.(news.host) : onWarning?.(news.warning)
   }
   const request = { ...ONCE, signal, onItem }
   try {
-    await (name === undefined
-      ? requests.ask('restart', [options, id], request)
-      : requests.ask('program.restart', [name, options, id], request))
+    if (options.bakeMs !== undefined) await requests.ask('program.bake', [name ?? null, options, id], request)
+    else if (name === undefined) await requests.ask('restart', [options, id], request)
+    else await requests.ask('program.restart', [name, options, id], request)
   } catch (error) {
     if (!hubCommits || signal?.aborted === true || codeOf(error) !== 'HUB_UNREACHABLE') throw error
     await lookUp({ zk, layout }, { id, name, signal }, error)
+    if (options.bakeMs !== undefined)
+      onWarning?.('the release is committed, but the results of its bake were lost with the hub')
   }
 }
 

@@ -11,6 +11,7 @@ import type { CallRequest } from '../../calls/caller.ts'
 import type { CallAttempt } from '../../calls/caller-events.ts'
 import type { SubmitOptions } from '../../connect/cluster.ts'
 import type { StoreInfo } from '../../connect/store-info.ts'
+import type { BakeProgress } from '../../operations/fleet/restart-bake.ts'
 import type { ClusterRestartOptions } from '../../operations/fleet/restart-fleet.ts'
 import type { JobRecord } from '../../jobs/job-record.ts'
 import type { SubmittedJob } from '../../jobs/job-submission.ts'
@@ -87,10 +88,12 @@ export interface Procedures {
   undrain(name: string): void
   declareDead(nodeId: string): void
   /** Yields `RestartNews` if it gets an ID. Without one, and in a hub up to 0.7.0, it yields the name of each host. */
-  restart(options: Pick<ClusterRestartOptions, 'host' | 'trialMs'>, restartId?: string): void
+  restart(options: Pick<ClusterRestartOptions, 'host' | 'trialMs' | 'bakeMs'>, restartId?: string): void
   /** A hub up to 0.6.0 would ignore a name in `scale` or `restart`, and act on the wrong copies. */
   'program.scale'(name: string, target: FleetTarget | null): void
   'program.restart'(name: string, ...options: Parameters<Procedures['restart']>): void
+  /** A restart with `bakeMs`, which a hub up to 0.8.0 would ignore. `null`: the unnamed program. */
+  'program.bake'(name: string | null, ...options: Parameters<Procedures['restart']>): void
   'program.setStopped'(name: string, isStopped: boolean): void
   rotateSecret(options: object): void
   'store.get'(options: object): StoreInfo
@@ -107,4 +110,5 @@ export interface Procedures {
 
 export type ProcedureName = keyof Procedures
 
-export type RestartNews = { readonly host: string } | { readonly warning: string }
+export type RestartNews =
+  { readonly host: string } | { readonly warning: string } | { readonly bake: BakeProgress }

@@ -46,6 +46,7 @@ export const PROCEDURE_NEEDS: Readonly<Record<ProcedureName, Need>> = {
   restart: 'operate',
   'program.scale': 'operate',
   'program.restart': 'operate',
+  'program.bake': 'operate',
   'program.setStopped': 'operate',
   rotateSecret: 'operate',
   'store.change': 'operate',

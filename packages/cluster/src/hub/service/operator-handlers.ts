@@ -63,6 +63,8 @@ export function operatorHandlers({
     'program.scale': (_call, name, target) => cluster.scale(target, { name }),
     'program.restart': (call, name, options, id) =>
       cluster.restart({ ...options, name, ...restartOptionsOf(call, id) }),
+    'program.bake': (call, name, options, id) =>
+      cluster.restart({ ...options, name: name ?? undefined, ...restartOptionsOf(call, id) }),
     'program.setStopped': (_call, name, isStopped) => storeStop(cluster.source, name, isStopped === true),
     rotateSecret: ({ signal }, options) => cluster.rotateSecret({ ...options, signal }),
     'store.get': ({ signal }, options) => cluster.store.get({ ...options, signal }),
@@ -98,5 +100,11 @@ function restartOptionsOf(
   restartId: unknown,
 ): ClusterRestartOptions {
   if (typeof restartId !== 'string') return { signal, onHost: tell }
-  return { signal, restartId, onHost: host => tell({ host }), onWarning: warning => tell({ warning }) }
+  return {
+    signal,
+    restartId,
+    onHost: host => tell({ host }),
+    onWarning: warning => tell({ warning }),
+    onBake: bake => tell({ bake }),
+  }
 }

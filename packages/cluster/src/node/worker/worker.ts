@@ -1,4 +1,5 @@
 import { uuid, withFields, type Logger, type Platform, type Timer } from '@conclave/core'
+import { hasAgent, tellAgent } from '../../agent/agent-channel.ts'
 import { ownHostProcess } from '../../base/death/local-witness.ts'
 import type { HostProcess, SharedSession } from '../../base/members/member-process.ts'
 import { CallServer, MIN_CALL_SLOTS } from '../../calls/call-server.ts'
@@ -15,6 +16,7 @@ import { NodeReporter, type NodeState } from '../../operations/observe/node-repo
 import type { NodeValues } from '../../storage/values/node-values.ts'
 import type { RoleReport } from '../../base/members/node-report.ts'
 import { Assignments } from '../../run/assignments.ts'
+import { AttemptCounter } from '../../run/attempt-counter.ts'
 import { FailureLog } from '../../run/failure-log.ts'
 import type { JobResponder } from '../../run/job-questions.ts'
 import type { TaskOutputMode } from '../../run/printer.ts'
@@ -84,6 +86,8 @@ export class Worker {
   readonly hostProcess: HostProcess | undefined = ownHostProcess()
   readonly #assignments: Assignments
   readonly #failures: FailureLog
+  /** Set only under an agent. */
+  readonly #attempts: AttemptCounter | undefined
   readonly #permit: WorkerPermit
   readonly pools: Pools
   readonly calls: CallServer
@@ -128,6 +132,7 @@ export class Worker {
       },
     )
     this.#failures = new FailureLog(this.#logger, platform.clock)
+    if (hasAgent()) this.#attempts = new AttemptCounter(platform.clock, tellAgent)
     this.#assignments = new Assignments(this.#runner, platform.clock)
     const leaderToken = (): bigint => this.#assignments.leaderToken
     const healthProblem = (): string | undefined => options.health?.problem
@@ -381,6 +386,7 @@ export class Worker {
         (outcome.attempt.spec.queue === undefined || postponementOf(outcome) === undefined),
     )
     this.#failures.add(counted)
+    this.#attempts?.add(counted)
     this.reporter.count(
       place,
       counted.filter(({ attempt }) => attempt.spec.lane !== 'call'),

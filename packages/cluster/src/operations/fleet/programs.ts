@@ -1,11 +1,12 @@
-import { UsageError } from '@conclave/core'
+import { definedOf, UsageError } from '@conclave/core'
 import { CRASH_LOOP_FAILURES } from '@conclave/supervisor'
 import type { CopyInfo, ProgramHealth, RolloutInfo } from '../../base/members/agent-record.ts'
 import type { FleetSettings, FleetTarget } from '../../base/znodes/fleet-records.ts'
 import type { ProgramRecord } from '../../base/znodes/program-records.ts'
-import { rolloutOf, runningReleases, type RunningRelease } from './releases.ts'
+import { bakeOf, rolloutOf, runningReleases, type BakeInfo, type RunningRelease } from './releases.ts'
 import { replicaConditionOf } from './replica-condition.ts'
 import type { ListedAgent } from './shares.ts'
+import { trafficOf, trafficWarningOf, type ProgramTraffic } from './traffic.ts'
 
 /** A program that agents keep alive, summed over all hosts. */
 export interface ProgramInfo extends ProgramHealth {
@@ -30,6 +31,12 @@ export interface ProgramInfo extends ProgramHealth {
   readonly releases?: readonly RunningRelease[] | undefined
   /** The progress of a restart or a rollback on all hosts. */
   readonly rollout?: RolloutInfo | undefined
+  /** Present during a restart with `bakeMs`. */
+  readonly bake?: BakeInfo | undefined
+  /** Absent until a stable port has had a request, and under agents or hubs up to 0.8.0. */
+  readonly traffic?: ProgramTraffic | undefined
+  /** Describes requests or tasks that mostly fail. It is no `problem`, because some programs fail on purpose. */
+  readonly warning?: string | undefined
 }
 
 const MAX_NOT_READY = 20
@@ -60,7 +67,12 @@ export function programsOf(
       problem: total.problem ?? outageOf(total, notReady),
       ...(notReady.length > 0 && { notReady }),
       ...(releases.length > 0 && { releases }),
-      ...(rollout !== undefined && { rollout }),
+      ...definedOf({
+        rollout,
+        bake: rollout && bakeOf(own, rollout),
+        traffic: trafficOf(own),
+        warning: trafficWarningOf(own),
+      }),
       ...(name !== null && isStopped(name) && stoppedState(own)),
     }
   })

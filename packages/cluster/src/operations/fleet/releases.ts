@@ -1,8 +1,9 @@
 // The rules by which hosts and callers compare and record releases.
 
-import { describeRelease } from '@conclave/supervisor'
+import { describeComparison, describeRelease, type FullRestart } from '@conclave/supervisor'
 import type { ReleaseInfo, RolloutInfo } from '../../base/members/agent-record.ts'
 import type { RestartRecord } from '../../base/znodes/restart-record.ts'
+import { comparisonOf } from './restart-bake.ts'
 import type { ListedAgent } from './shares.ts'
 
 /** The record keeps absent hosts, because they may return. Containers have a new host name at each start. */
@@ -61,10 +62,29 @@ export function rolloutOf(agents: readonly ListedAgent[], desired: number): Roll
   return { restartId, phase: isBack ? phase : 'replacing', replaced, total: desired }
 }
 
+/** A restart that judges its release by real traffic. */
+export interface BakeInfo {
+  /** When the restart will be committed, in milliseconds since the Unix epoch. Absent while it replaces replicas. */
+  readonly endsAtMs?: number | undefined
+  /** The failure rates of the new replicas and those before the restart, for people. */
+  readonly message: string
+}
+
+/** Returns `undefined` unless this rollout bakes. */
+export function bakeOf(
+  agents: readonly ListedAgent[],
+  { restartId, phase }: RolloutInfo,
+): BakeInfo | undefined {
+  const baking = agents.filter(({ reports }) => reports?.bake?.id === restartId)
+  if (phase === 'rollingBack' || baking.length === 0) return undefined
+  const [endsAtMs] = baking.flatMap(({ reports }) => reports!.bakeEndsAtMs ?? [])
+  return { endsAtMs, message: describeComparison(comparisonOf(baking, restartId)) }
+}
+
 /** Adds a restart that these agents have passed. */
 export function withRestart(
   record: RestartRecord,
-  { id, isCanary }: { readonly id: string; readonly isCanary: boolean },
+  { id, isCanary, behind = [] }: Pick<FullRestart, 'id' | 'behind'> & { readonly isCanary: boolean },
   agents: readonly ListedAgent[],
 ): RestartRecord {
   const hosts = new Set(agents.map(({ host }) => host))
@@ -73,7 +93,9 @@ export function withRestart(
   const [folder, another] = new Set(deployed.map(release => release.folder))
   return {
     ...record,
-    last: isCanary ? record.last : { id, folder: another === undefined ? folder : undefined },
+    last: isCanary
+      ? record.last
+      : { id, folder: another === undefined ? folder : undefined, ...(behind.length > 0 && { behind }) },
     hosts: [
       ...(isCanary ? others : others.slice(-MAX_ABSENT_HOSTS)),
       ...[...hosts].map(host => [host, id] as const),

@@ -1,21 +1,25 @@
 // The caller's side of a restart. `restart-request.ts` describes the protocol.
 
-import { codeOf, orAborted, UsageError, uuid } from '@conclave/core'
+import { codeOf, orAborted, uuid } from '@conclave/core'
+import { describeComparison, findRise, type FullRestart } from '@conclave/supervisor'
 import { commandOptions } from '../../base/tasks/command-options.ts'
 import { ignoring } from '../../base/znodes/ignoring.ts'
 import type { ClusterZnodes } from '../../base/znodes/layout.ts'
 import { checkProgramName } from '../../base/znodes/program-records.ts'
 import { encodeRecord } from '../../base/znodes/record-format.ts'
-import { isCommitted, restartRecordPath } from '../../base/znodes/restart-record.ts'
+import { isCommitted, restartRecordPath, type RestartRecord } from '../../base/znodes/restart-record.ts'
 import { untilAnswered } from '../../base/znodes/until-answered.ts'
-import { demandUnnamed, namesOf } from './programs.ts'
-import { absentHosts, withRestart } from './releases.ts'
+import { withRestart } from './releases.ts'
+import { BAKE_PROGRESS_INTERVAL_MS, comparisonOf, whyUnproven, type BakeProgress } from './restart-bake.ts'
+import { checkDisks } from './restart-checks.ts'
+import { absenceWarnings, chooseAgents, limitsOf, rankOf } from './restart-hosts.ts'
 import {
   decodeRequest,
   readRestartRecord,
   restartFailed,
-  trialOf,
+  timesOf,
   type AgentRestartOptions,
+  type InspectionRequest,
   type RestartRequest,
 } from './restart-request.ts'
 import { RestartWatch } from './restart-watch.ts'
@@ -29,12 +33,13 @@ export interface ClusterRestartOptions extends AgentRestartOptions {
   readonly host?: string | undefined
   /** Called before the replicas of each agent are replaced. */
   readonly onHost?: ((host: string) => void) | undefined
-  /** Called with each fact that does not stop the restart, such as a host that is absent. */
-  readonly onWarning?: ((warning: string) => void) | undefined
+  /** With `bakeMs`, it is called every 10 seconds while the release bakes, and once after the commit. */
+  readonly onBake?: ((progress: BakeProgress) => void) | undefined
   /** A hub's client chooses the ID, so that it can look the outcome up after a lost reply. @internal */
   readonly restartId?: string | undefined
 }
 
+const STOPPED = 'the program was stopped during its restart'
 const LOST_SESSION = 'the restart has stopped, because its caller has lost its session'
 
 /** See `Cluster.restart`. Calls `onBegin` when no other restart can begin any more. */
@@ -43,7 +48,7 @@ export async function restartFleet(
   options: ClusterRestartOptions,
 ): Promise<void> {
   const { restartId = uuid(znodes.zk.platform.random), name, signal } = commandOptions('restart', options)
-  trialOf(options)
+  timesOf(options)
   checkProgramName(name)
   await using watch = new RestartWatch(znodes, restartId)
   await watch.start(signal)
@@ -62,6 +67,8 @@ class FleetRestart {
   readonly #superseded = new Set<string>()
   readonly #warned = new Set<string>()
   #wasStopped = false
+  #bakeEndsAtMs: number | undefined
+  #behind: FullRestart['behind']
   readonly #lost = new AbortController()
   /** Aborts with the caller's signal, and when the session ends. */
   readonly #signal: AbortSignal
@@ -95,7 +102,8 @@ class FleetRestart {
       )
       await orAborted(onBegin(), this.#signal)
       await this.#prepare()
-      for (let agent = this.#next(); agent !== undefined; agent = this.#next()) await this.#ask(agent)
+      await this.#askAll()
+      if (!this.#wasStopped) await this.#bake()
       await this.#commit()
     } catch (error) {
       const removal = this.#ifOwn(expectedVersion => zk.delete(layout.restart, { expectedVersion })).then(
@@ -111,33 +119,89 @@ class FleetRestart {
     // The restart has succeeded, even if the caller cannot wait for the agents to learn that.
     await this.#watch.untilSettled(this.#signal).catch(() => {})
     off()
+    this.#passWarningsOn()
+    this.#concludeBake()
   }
 
   /** Waits for the rollbacks of an earlier restart, and warns of the hosts that will miss this one or cannot undo it. */
   async #prepare(): Promise<void> {
-    const present = (): readonly ListedAgent[] =>
-      this.#watch.agents.filter(({ program }) => program === this.#program)
     const isRollingBack = ({ rollout }: ListedAgent): boolean =>
       rollout !== undefined && rollout.phase !== 'replacing'
-    if (present().some(isRollingBack)) this.#warn('the restart waits for the rollback of an earlier restart')
-    await this.#watch.until(() => !present().some(isRollingBack), this.#signal)
+    if (this.#present.some(isRollingBack))
+      this.#warn('the restart waits for the rollback of an earlier restart')
+    await this.#watch.until(() => !this.#present.some(isRollingBack), this.#signal)
     const record = await readRestartRecord(this.#znodes, this.#program, this.#signal)
     this.#wasStopped = record.isStopped === true
     if (this.#wasStopped)
       this.#warn(`${this.#program} is stopped, so its new release gets no trial; 'conclave start' runs it`)
+    await this.#inspect(record)
     if (this.#options.host === undefined)
-      for (const host of absentHosts(record, present()))
-        this.#warn(`${host} took part in an earlier restart, but has no agent now, so it misses this one`)
-    for (const { host, rollsBack, copies } of this.#chosen) {
-      if (rollsBack !== true && this.#chosen.some(agent => agent.rollsBack))
-        this.#warn(
-          `the agent on ${host} cannot roll back: it ${rollsBack === false ? 'lacks --rollback' : 'is older than 0.8.0'}`,
-        )
-      if (rollsBack === undefined && copies.some(({ leads }) => leads !== undefined))
-        this.#warn(
-          `the new version gets no trial as leader, because the agent on ${host} is older than 0.8.0`,
-        )
+      for (const warning of absenceWarnings(record, this.#present)) this.#warn(warning)
+    for (const warning of limitsOf(this.#chosen, this.#options.bakeMs !== undefined)) this.#warn(warning)
+  }
+
+  /** Asks all agents what is on their disks. With `bakeMs`, it throws instead of a warning that the release may be mixed or final. */
+  async #inspect({ last }: RestartRecord): Promise<void> {
+    const { host, bakeMs } = this.#options
+    const inspected = (): readonly ListedAgent[] =>
+      this.#participants.filter(({ reports }) => reports !== undefined)
+    await this.#write({ id: this.#id, inspects: true, program: this.#program ?? null })
+    await this.#watch.until(
+      () => inspected().every(({ reports }) => reports!.inspection?.id === this.#id),
+      this.#signal,
+    )
+    this.#signal.throwIfAborted()
+    const hosts = inspected().flatMap(agent =>
+      agent.reports!.inspection ? { ...agent.reports!.inspection, host: agent.host } : [],
+    )
+    const { obstacles, behind } = checkDisks(hosts, last, host !== undefined)
+    if (bakeMs !== undefined && obstacles.length > 0)
+      throw restartFailed(
+        `the restart has not begun: ${obstacles.join('; ')}. A restart without baking only warns of this`,
+      )
+    for (const obstacle of obstacles) this.#warn(obstacle)
+    this.#behind = behind
+  }
+
+  /** Waits for `bakeMs`. An agent that starts meanwhile runs the old release, so it is asked too. */
+  async #bake(): Promise<void> {
+    const { bakeMs, onBake } = this.#options
+    if (bakeMs === undefined) return
+    const { clock } = this.#znodes.zk.platform
+    const endMs = clock.nowMs() + bakeMs
+    const isStopped = (): boolean => this.#participants.some(agent => agent.isStopped)
+    const hasNews = (): boolean => this.#failure() !== undefined || this.#next() !== undefined || isStopped()
+    this.#bakeEndsAtMs = Math.round(clock.wallMs() + bakeMs)
+    await this.#write(this.#requestTo(this.#asked.at(-1)!))
+    for (let leftMs = bakeMs; leftMs > 0; leftMs = endMs - clock.nowMs()) {
+      onBake?.({
+        leftMs: Math.ceil(leftMs),
+        message: describeComparison(comparisonOf(this.#present, this.#id)),
+      })
+      await this.#watch.untilOrAfter(hasNews, Math.min(leftMs, BAKE_PROGRESS_INTERVAL_MS), this.#signal)
+      this.#signal.throwIfAborted()
+      const failure = isStopped() ? STOPPED : this.#failure()
+      if (failure !== undefined) throw restartFailed(failure)
+      await this.#askAll()
     }
+    // Each host alone may have had too little traffic.
+    const rise = findRise(comparisonOf(this.#present, this.#id))
+    if (rise !== undefined) throw restartFailed(`the restart has stopped, because ${rise}`)
+  }
+
+  #concludeBake(): void {
+    if (this.#options.bakeMs === undefined) return
+    const comparison = comparisonOf(this.#present, this.#id)
+    const warning = whyUnproven(comparison)
+    for (const agent of this.#asked)
+      if (this.#watch.answerOf(agent) === 'gone')
+        this.#warn(`the agent on ${agent.host} has gone during the restart, so its traffic is not judged`)
+    if (warning !== undefined) this.#warn(warning)
+    this.#options.onBake?.({ leftMs: 0, message: describeComparison(comparison) })
+  }
+
+  async #askAll(): Promise<void> {
+    for (let agent = this.#next(); agent !== undefined; agent = this.#next()) await this.#ask(agent)
   }
 
   /** The lead can move, and an absent host can return, so each step chooses again. */
@@ -152,6 +216,10 @@ class FleetRestart {
         !this.#superseded.has(agentId) && !this.#asked.some(agent => agent.agentId === agentId),
     )
     return next
+  }
+
+  get #present(): readonly ListedAgent[] {
+    return this.#watch.agents.filter(({ program }) => program === this.#program)
   }
 
   get #participants(): readonly ListedAgent[] {
@@ -170,23 +238,30 @@ class FleetRestart {
     )
   }
 
-  async #ask(agent: ListedAgent): Promise<void> {
-    const { zk, layout } = this.#znodes
-    const { host, onHost } = this.#options
-    const request: RestartRequest = {
+  #requestTo({ agentId }: ListedAgent): RestartRequest {
+    return {
       id: this.#id,
-      agentId: agent.agentId,
-      trialMs: trialOf(this.#options),
+      agentId,
+      ...timesOf(this.#options),
+      bakeEndsAtMs: this.#bakeEndsAtMs,
       commits: true,
       program: this.#program ?? null,
-      isCanary: host !== undefined,
+      isCanary: this.#options.host !== undefined,
     }
+  }
+
+  async #write(request: RestartRequest | InspectionRequest): Promise<void> {
+    const { zk, layout } = this.#znodes
     this.#signal.throwIfAborted()
     const write = (expectedVersion: number): Promise<unknown> =>
       zk.setData(layout.restart, JSON.stringify(request), { expectedVersion })
     await orAborted(this.#ifOwn(write), this.#signal)
+  }
+
+  async #ask(agent: ListedAgent): Promise<void> {
+    await this.#write(this.#requestTo(agent))
     this.#asked.push(agent)
-    onHost?.(agent.host)
+    this.#options.onHost?.(agent.host)
     await this.#watch.until(
       () => this.#watch.answerOf(agent) !== undefined || this.#failure() !== undefined,
       this.#signal,
@@ -230,9 +305,10 @@ class FleetRestart {
       if (isCommitted(record, this.#id)) return true
       if (request === undefined || decodeRequest(request.data).id !== this.#id)
         throw restartFailed(LOST_SESSION)
-      if (record.isStopped && !this.#wasStopped)
-        throw restartFailed('the program was stopped during its restart')
-      const data = encodeRecord(withRestart(record, { id: this.#id, isCanary: host !== undefined }, passed))
+      if (record.isStopped && !this.#wasStopped) throw restartFailed(STOPPED)
+      const data = encodeRecord(
+        withRestart(record, { id: this.#id, isCanary: host !== undefined, behind: this.#behind }, passed),
+      )
       if (version === undefined) await zk.ensurePath(layout.fleet)
       await zk.multi([
         { op: 'delete', path: layout.restart, expectedVersion: request.stat.version },
@@ -272,43 +348,4 @@ class FleetRestart {
     if (!this.#warned.has(warning)) this.#options.onWarning?.(warning)
     this.#warned.add(warning)
   }
-}
-
-/** Throws if there is no agent to restart, or one of them cannot restart. */
-function chooseAgents(
-  all: readonly ListedAgent[],
-  cluster: string,
-  { name, host }: ClusterRestartOptions,
-): readonly ListedAgent[] {
-  const onHost = all.filter(agent => [undefined, agent.host, agent.agentId].includes(host))
-  const agents = onHost.filter(
-    ({ program, agentId }) => program === name || (name === undefined && agentId === host),
-  )
-  const where = host === undefined ? '' : ` on ${host}`
-  if (agents.length === 0 && name !== undefined)
-    throw new UsageError(
-      `no agent${where} runs the program '${name}'; the named programs${where} are: ${namesOf(onHost).join(', ') || 'none'}`,
-    )
-  if (agents.length === 0 && host !== undefined && namesOf(all).includes(host))
-    throw new UsageError(`'${host}' is a program, not a host; write 'conclave restart --name ${host}'`)
-  if (agents.length === 0 && host === 'all') demandUnnamed('restart', all)
-  if (agents.length === 0) demandUnnamed('restart', onHost)
-  if (agents.length === 0)
-    throw new UsageError(
-      `cluster '${cluster}' has no agent${where}: only the replicas of 'conclave up' can be restarted`,
-    )
-  const unable = agents.find(({ canRestart }) => !canRestart)
-  if (unable !== undefined)
-    throw restartFailed(
-      `the agent on ${unable.host} is older than 0.5.0, and cannot restart its replicas: upgrade it, or name another host`,
-    )
-  return agents
-}
-
-/** Broken hosts come first, so that a second try with a bad version costs no replica on another host. A leader's host comes last. */
-function rankOf({ copies }: ListedAgent): number {
-  const isBroken = copies.some(
-    ({ state, problem }) => state !== 'drained' && (state !== 'up' || problem !== undefined),
-  )
-  return (isBroken ? 0 : 2) + Number(copies.some(({ leads }) => leads !== undefined))
 }

@@ -1,6 +1,7 @@
 // The caller of a restart asks one agent after the other, through an ephemeral znode. So only one restart runs at a time, and it
 // ends with its caller. Each agent answers in its own znode. When all have passed, the caller deletes the request and writes the
 // program's restart record in one transaction. A request that vanishes without that record is rolled back.
+// Before the first of these requests, an `InspectionRequest` asks all agents of the program what is on their disks.
 
 import { ConclaveError, isRecord, MAX_TIMER_MS, parseJson, UsageError } from '@conclave/core'
 import type { RestartAnswer } from '@conclave/supervisor'
@@ -17,32 +18,52 @@ import { untilAnswered } from '../../base/znodes/until-answered.ts'
 export interface AgentRestartOptions {
   /** How long each new replica must stay healthy before the next replica is replaced. Default 2,000 ms. */
   readonly trialMs?: number | undefined
+  /**
+   * Judges the release by its real traffic, and commits it only this long after the last replacement. A clear rise of failed
+   * requests or tasks fails the restart, as does a crash. Default: no wait, and such a rise causes only a warning.
+   */
+  readonly bakeMs?: number | undefined
+  /** Called with each fact that does not stop the restart, such as an absent host, or too little traffic to judge. */
+  readonly onWarning?: ((warning: string) => void) | undefined
   /** Stops the restart. The remaining replicas keep running, and an agent with `rollback` restores the others. */
   readonly signal?: AbortSignal | undefined
 }
 
-export interface RestartRequest {
+/** Agents up to 0.8.0 ignore it. */
+export interface InspectionRequest {
   readonly id: string
-  readonly agentId: string
-  readonly trialMs: number
-  /** The caller will commit the restart. Absent up to 0.7.0. */
-  readonly commits: boolean
-  readonly isCanary: boolean
+  readonly inspects: true
   /** `null`: the unnamed program. */
   readonly program: string | null
 }
 
+export interface RestartRequest extends Pick<InspectionRequest, 'id' | 'program'> {
+  readonly agentId: string
+  readonly trialMs: number
+  readonly bakeMs?: number | undefined
+  /** Set once all hosts have passed, in milliseconds since the Unix epoch. */
+  readonly bakeEndsAtMs?: number | undefined
+  /** The caller will commit the restart. Absent up to 0.7.0. */
+  readonly commits: boolean
+  readonly isCanary: boolean
+}
+
 /** Throws `UsageError`. */
-export function trialOf({ trialMs = 2_000 }: AgentRestartOptions): number {
-  if (typeof trialMs === 'number' && trialMs >= 0 && trialMs <= MAX_TIMER_MS) return trialMs
-  throw new UsageError(`trialMs is ${trialMs}; it must be a number of milliseconds from 0`)
+export function timesOf({
+  trialMs = 2_000,
+  bakeMs,
+}: AgentRestartOptions): Pick<RestartRequest, 'trialMs' | 'bakeMs'> {
+  for (const [name, value] of Object.entries({ trialMs, bakeMs: bakeMs === undefined ? 0 : bakeMs }))
+    if (!(typeof value === 'number' && value >= 0 && value <= MAX_TIMER_MS))
+      throw new UsageError(`${name} is ${value}; it must be a number of milliseconds from 0`)
+  return { trialMs, bakeMs }
 }
 
 export function restartFailed(message: string): ConclaveError {
   return new ConclaveError(message, { code: 'RESTART_FAILED' })
 }
 
-export function decodeRequest(data: Uint8Array | null): Partial<RestartRequest> {
+export function decodeRequest(data: Uint8Array | null): Partial<RestartRequest & InspectionRequest> {
   const value = parseJson(data)
   return isRecord(value) ? value : {}
 }

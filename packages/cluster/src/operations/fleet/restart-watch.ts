@@ -55,6 +55,16 @@ export class RestartWatch {
     while (!condition() && zk.state !== 'closed') await untilWoken(zk, (this.#changed = deferred()), signal)
   }
 
+  /** Like `until`, but also resolves after this time. */
+  async untilOrAfter(condition: () => boolean, delayMs: number, signal: AbortSignal): Promise<void> {
+    let isLate = false
+    const timer = this.#znodes.zk.platform.clock.setTimer(delayMs, () => {
+      isLate = true
+      this.#changed.resolve()
+    })
+    await this.until(() => isLate || condition(), signal).finally(() => timer.cancel())
+  }
+
   /** Resolves when each present agent has finished this restart, including its rollback. */
   untilSettled(signal: AbortSignal | undefined): Promise<void> {
     return this.until(() => !this.agents.some(({ rollout }) => rollout?.restartId === this.#id), signal)

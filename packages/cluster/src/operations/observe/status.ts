@@ -186,7 +186,9 @@ export function statusOf(
           : [{ ...unreachable.workers.get(worker.nodeId), ...worker }]
       })
       .sort((a, b) => (a.nodeId < b.nodeId ? -1 : 1)),
-    agents: agents.map(({ furtherNodes: _nodes, health: _health, onlyServes: _serves, ...shown }) => shown),
+    agents: agents.map(
+      ({ furtherNodes: _nodes, health: _health, onlyServes: _serves, reports: _reports, ...shown }) => shown,
+    ),
     ...(programs.length > 0 && { programs }),
     partitions: decodeOwners(cache.get(layout.partitions)?.data ?? null),
     jobs: childrenOf(layout.jobs)

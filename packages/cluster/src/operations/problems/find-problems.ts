@@ -1,7 +1,7 @@
 // `status`, `top`, `doctor` and the gateway show whatever these rules find, so a new problem needs no code in any view.
 
 import type { Problem, ProblemFacts, ProblemGroup, ProblemRule } from './problem.ts'
-import { programFailing } from './program-rules.ts'
+import { mostlyFailing, programFailing } from './program-rules.ts'
 import { serviceLeaderless, serviceUnreachable, shardsOwnerless, tokensFell } from './service-rules.ts'
 
 /** The most urgent first. */
@@ -11,6 +11,7 @@ const RULES: readonly ProblemRule[] = [
   shardsOwnerless,
   tokensFell,
   serviceUnreachable,
+  mostlyFailing,
 ]
 
 /** Derives the problems of programs and services, and groups them by kind. @internal */

@@ -3,7 +3,8 @@ import type { ProgramInfo } from '../fleet/programs.ts'
 
 /** What agents, replicas and callers have reported. @internal */
 export interface ProblemFacts {
-  readonly programs?: readonly Pick<ProgramInfo, 'name' | 'ready' | 'desired' | 'problem'>[] | undefined
+  readonly programs?:
+    readonly Pick<ProgramInfo, 'name' | 'ready' | 'desired' | 'problem' | 'warning'>[] | undefined
   readonly serviceProblems?: readonly ServiceProblem[] | undefined
 }
 
@@ -13,6 +14,8 @@ export interface Problem {
   /** `null` stands for the unnamed program. */
   readonly name: string | null
   readonly severity: 'critical' | 'warning'
+  /** It may be intended, so it changes no exit code and no count of problems. */
+  readonly isAdvisory?: true
   /** A predicate, such as `has 1 of 2 replicas ready`, for views that do not show the state anyway. */
   readonly state?: string
   /** One sentence, without its capital and full stop. */
@@ -24,7 +27,12 @@ export interface Problem {
 export interface ProblemGroup {
   /** The HTTP API and the metrics publish these names. */
   readonly kind:
-    'programFailing' | 'serviceLeaderless' | 'shardsOwnerless' | 'tokensFell' | 'serviceUnreachable'
+    | 'programFailing'
+    | 'mostlyFailing'
+    | 'serviceLeaderless'
+    | 'shardsOwnerless'
+    | 'tokensFell'
+    | 'serviceUnreachable'
   readonly title: string
   /** How many programs, services, shards or addresses are affected. */
   readonly count: number

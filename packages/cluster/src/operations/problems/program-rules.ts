@@ -16,3 +16,19 @@ export const programFailing: ProblemRule = ({ programs = [] }) => {
   const title = `${subjectOf(problems)} ${problems.length === 1 ? 'is' : 'are'} failing`
   return { kind: 'programFailing', title, count: problems.length, problems }
 }
+
+export const mostlyFailing: ProblemRule = ({ programs = [] }) => {
+  const problems = programs
+    .filter(({ warning }) => warning !== undefined)
+    .map(({ name, warning }): Problem => ({
+      scope: 'program',
+      name,
+      severity: 'warning',
+      isAdvisory: true,
+      message: warning!,
+      advice:
+        "Read 'conclave logs'. If a deployment has caused this, roll it back, and use 'conclave restart --bake' next time.",
+    }))
+  const title = `${subjectOf(problems)} mostly ${problems.length === 1 ? 'fails' : 'fail'}`
+  return { kind: 'mostlyFailing', title, count: problems.length, problems }
+}

@@ -4,6 +4,9 @@ import type { World } from './world.ts'
 
 export const BAD_RELEASES = ['exits', 'hangs', 'sick', 'unlisted', 'throws', 'late'] as const
 
+/** These releases pass their trial. */
+export const BAD_UNDER_TRAFFIC = ['broken', 'quarter', 'misleads', 'drops', 'crashes'] as const
+
 function strike(world: World, harm: (process: SimulatedProcess) => void): void {
   const process = choose(world.random, world.processes)
   if (process !== undefined) harm(process)
@@ -40,12 +43,18 @@ export function inject(world: World, fault: keyof typeof FAULTS): void {
   FAULTS[fault](world)
 }
 
+function deployRandomly(world: World, round: number): void {
+  const { random, hosts, options } = world
+  const bad = options.hasTraffic ? [...BAD_RELEASES, ...BAD_UNDER_TRAFFIC] : BAD_RELEASES
+  const folder = `${random() < 0.5 ? 'v' : choose(random, bad)}-${round}`
+  world.deploy(folder, hosts, options.hasTraffic ? 20_000 : undefined)
+}
+
 /** Mixes deployments of all kinds with random faults, and lets the world settle. */
 export function runRandomly(world: World): void {
   const { random } = world
   for (let round = 0; round < 14; round++) {
-    if (random() < 0.4 && world.request === undefined)
-      world.deploy(`${random() < 0.5 ? 'v' : choose(random, BAD_RELEASES)}-${round}`)
+    if (random() < 0.4 && world.request === undefined) deployRandomly(world, round)
     else inject(world, choose(random, Object.keys(FAULTS) as (keyof typeof FAULTS)[]))
     world.run(between(random, 0, random() < 0.5 ? 4_000 : 30_000))
   }

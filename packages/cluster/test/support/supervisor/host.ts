@@ -44,8 +44,10 @@ export class Host {
   #cutOffUntilMs = 0
   #answer: { id: string; failure?: string } | undefined
   #served: string | undefined
+  #announced: string | undefined
   #openRequest: string | undefined
   #memory: { good?: string; rejected: string[] } = { rejected: [] }
+  #rejectedFolder: string | undefined
   #saved: SavedPlan | undefined
   #isOffline = false
   #hasStarted = false
@@ -153,6 +155,7 @@ export class Host {
       agentId: name,
       rollout: views.rollout,
       health: views.health(world.nowMs),
+      reports: { traffic: views.traffic, bake: views.bake, rejectedFolder: this.#rejectedFolder },
     })
   }
 
@@ -207,7 +210,8 @@ export class Host {
   #readFleet(peers: readonly ListedAgent[]): void {
     const { request, record, turns } = this.world
     const others = peers.flatMap(releasesOf)
-    if (!this.#hasStarted) this.#start(others)
+    const rejected = peers.flatMap(({ reports }) => reports?.rejectedFolder ?? [])
+    if (!this.#hasStarted) this.#start(others, rejected)
     if (this.#isOffline) {
       this.#isOffline = false
       this.scale(this.#count)
@@ -219,14 +223,34 @@ export class Host {
         isCommitted: isCommitted(record, this.#openRequest),
       })
     if (this.#openRequest !== request?.id) this.#openRequest = undefined
-    if (request?.asked.length && this.supervisor.releases.pinned !== undefined)
-      this.#memory.rejected.push(this.link)
+    if (
+      request?.asked.length &&
+      request.id !== this.#announced &&
+      this.supervisor.releases.pinned !== undefined
+    ) {
+      this.#announced = request.id
+      this.#remember(this.supervisor.releases.proven!.path, this.link)
+    }
     if (request?.asked.at(-1) === this && request.id !== this.#served) {
       this.#served = this.#openRequest = request.id
-      this.step({ type: 'restart', id: request.id, trialMs: TRIAL_MS, awaitsCommit: true, isCanary: false })
+      this.step({
+        type: 'restart',
+        id: request.id,
+        trialMs: TRIAL_MS,
+        bakeMs: request.bakeMs,
+        awaitsCommit: true,
+        isCanary: false,
+      })
     }
     const isRestarting = request !== undefined || peers.some(({ rollout }) => rollout !== undefined)
-    this.step({ type: 'fleetReleases', last: record.last, others, comparesFolders: true, isRestarting })
+    this.step({
+      type: 'fleetReleases',
+      last: record.last,
+      others,
+      rejected,
+      comparesFolders: true,
+      isRestarting,
+    })
     this.step({
       type: 'fleet',
       isReadyElsewhere: peers.some(({ health }) => health!.ready > 0),
@@ -235,16 +259,33 @@ export class Host {
     if (turns[0] === this) this.step({ type: 'turn' })
   }
 
-  #start(others: Parameters<typeof restartIdAtStart>[2]): void {
-    const { record } = this.world
-    const { good = this.link, rejected } = this.#memory
-    const folder = rejected.includes(this.link) && record.last?.folder !== this.link ? good : this.link
-    const restartId = restartIdAtStart({ host: this.name, folder, comparesFolders: true }, record, others)
+  /** The rules of `ReleaseFiles.first`. */
+  #start(others: Parameters<typeof restartIdAtStart>[2], rejectedElsewhere: readonly string[]): void {
+    const { record, options } = this.world
+    const { link } = this
+    const { good = link, rejected } = options.settings?.rollback ? this.#memory : { good: link, rejected: [] }
+    const isRejected = [...rejected, ...rejectedElsewhere].includes(link) && record.last?.folder !== link
+    const releaseAt = (folder: string): Release =>
+      this.#releaseAt(
+        folder,
+        restartIdAtStart({ host: this.name, folder, comparesFolders: true }, record, others),
+      )
+    const release = releaseAt(isRejected ? good : link)
+    const fallback = release.path === good ? undefined : releaseAt(good)
     this.#hasStarted = true
-    this.#memory.good = folder
+    if (fallback === undefined) this.#remember(good, link)
     this.step({ type: 'connection', hasServers: true })
-    this.step({ type: 'started', release: this.#releaseAt(folder, restartId), settledId: restartId })
+    this.step({ type: 'started', release, fallback, settledId: release.info.restartId })
     this.scale(this.#count)
+  }
+
+  #remember(good: string, rejected?: string): void {
+    this.#memory = {
+      good,
+      rejected: [...this.#memory.rejected, rejected ?? good].filter(path => path !== good),
+    }
+    if (rejected !== good) this.#rejectedFolder = rejected
+    this.#hasChanged = true
   }
 
   #boot(): void {
@@ -264,7 +305,7 @@ export class Host {
     this.#hasStarted = this.#isOffline = false
     this.isPortOpen = true
     this.#ports = this.#seen = []
-    this.#answer = this.#openRequest = this.#wakeAtMs = undefined
+    this.#answer = this.#openRequest = this.#announced = this.#rejectedFolder = this.#wakeAtMs = undefined
   }
 
   #loseSession(): void {
@@ -327,13 +368,8 @@ export class Host {
         return
       case 'resolve':
         return this.step({ type: 'resolved', release: this.#releaseAt(this.link), warnings: [] })
-      case 'remember': {
-        const rejected = [...this.#memory.rejected, effect.rejected?.path ?? ''].filter(
-          path => path !== effect.good.path,
-        )
-        this.#memory = { good: effect.good.path, rejected }
-        return
-      }
+      case 'remember':
+        return this.#remember(effect.good.path, effect.rejected?.path)
       case 'answer':
         if (effect.id === this.#served) this.#answer = effect
         return

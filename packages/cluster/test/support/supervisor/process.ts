@@ -29,7 +29,7 @@ class Check {
 
 /**
  * A web service that registers and campaigns. The start of its folder's name says how it behaves: it `exits`, `hangs`, is `sick` for the
- * agent's check, stays `unlisted` by its own check, `throws` as leader, or throws `late` in its trial. Any other name works.
+ * agent's check, stays `unlisted` by its own check, `throws` as leader, throws `late` in its trial, or `crashes` after 12 s. `Traffic` knows further names.
  * With `startOffline`, it listens first and then connects, unless it is `lonely`.
  */
 export class SimulatedProcess {
@@ -169,6 +169,7 @@ export class SimulatedProcess {
   #start(): void {
     if (this.folder.startsWith('exits') || this.host.brokenFolders.has(this.folder)) return this.exit(1)
     if (this.folder.startsWith('hangs') || this.replica.ending !== undefined) return
+    if (this.folder.startsWith('crashes')) this.#after(12_000, () => this.exit(1))
     this.isListening = this.#isCampaigning = true
     this.#isConnecting = this.host.world.options.settings?.startOffline === true
     this.#isRegistered = !this.#isConnecting

@@ -11,6 +11,7 @@ import { between } from '../seeds.ts'
 import { Election } from './election.ts'
 import { Host } from './host.ts'
 import type { SimulatedProcess } from './process.ts'
+import { Traffic } from './traffic.ts'
 
 export const TRIAL_MS = 2_000
 
@@ -20,6 +21,8 @@ export interface WorldOptions {
   readonly hasOldReplicas?: boolean
   /** Changes an event on its way to a supervisor, or drops it. */
   readonly sabotage?: (event: SupervisorEvent) => SupervisorEvent | undefined
+  /** Each host gets ten requests and runs one task per second. */
+  readonly hasTraffic?: boolean
   /** A leader takes every candidate for ready. */
   readonly trustsAllCandidates?: boolean
   /** Checks the promises of `failOpen`, whatever the settings say. */
@@ -29,6 +32,8 @@ export interface WorldOptions {
 export interface Restart {
   readonly id: string
   readonly asked: Host[]
+  readonly bakeMs?: number | undefined
+  bakeEndsAtMs?: number
   outcome?: 'committed' | 'failed' | 'lost'
   failure?: string
   /** A fault has struck while it ran. */
@@ -41,6 +46,7 @@ export class World {
   readonly options: WorldOptions
   readonly hosts: readonly Host[]
   readonly election = new Election(this)
+  readonly traffic = new Traffic(this)
   hasDatabase = true
   /** The option takes effect after the first start, in which those rules would already break an invariant. */
   hasOldReplicas = false
@@ -61,6 +67,7 @@ export class World {
     this.options = options
     this.hosts = ['a', 'b', 'c'].map(name => new Host(this, name))
     this.run(5_000)
+    if (options.hasTraffic) this.traffic.start()
     this.hasOldReplicas = options.hasOldReplicas === true
   }
 
@@ -112,9 +119,9 @@ export class World {
   }
 
   /** Moves the links, and begins a restart. */
-  deploy(folder: string, onHosts = this.hosts): Restart {
+  deploy(folder: string, onHosts = this.hosts, bakeMs?: number): Restart {
     for (const host of onHosts) host.link = folder
-    this.request = { id: `restart-${++this.#restarts}`, asked: [] }
+    this.request = { id: `restart-${++this.#restarts}`, asked: [], bakeMs }
     this.request.isDisturbed = !this.hasDatabase || !this.hosts.every(host => host.isCalm)
     return this.request
   }
@@ -156,6 +163,10 @@ export class World {
     const [next] = present.filter(host => !restart.asked.includes(host)).sort((a, b) => leads(a) - leads(b))
     if (next !== undefined) return void restart.asked.push(next)
     if (last === undefined) return this.#end('failed')
+    if (restart.bakeEndsAtMs === undefined && restart.bakeMs !== undefined)
+      this.after(restart.bakeMs, () => {})
+    restart.bakeEndsAtMs ??= this.nowMs + (restart.bakeMs ?? 0)
+    if (this.nowMs < restart.bakeEndsAtMs) return
     const passed = present.map(({ published }) => published!.agent)
     this.record = withRestart(this.record, { id: restart.id, isCanary: false }, passed)
     if (!restart.isDisturbed)

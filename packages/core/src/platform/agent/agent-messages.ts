@@ -57,6 +57,22 @@ export interface ShardsReport {
   readonly failure?: string | undefined
 }
 
+/** The attempts at one queue's tasks that have ended since the last report. @internal */
+export interface AttemptsReport {
+  readonly type: 'attempts'
+  /** Absent for jobs and calls. */
+  readonly queue?: string | undefined
+  /** `count` and `failures` cover only first attempts, so that one bad task counts once. */
+  readonly count: number
+  readonly failures: number
+  /** Whether any attempt has succeeded. */
+  readonly hasSucceeded: boolean
+  /** Whether a task has failed for at least the third time. */
+  readonly hasFailedAgain: boolean
+  /** In milliseconds since the Unix epoch. */
+  readonly atMs: number
+}
+
 /** What a replica tells its agent, over its link or over the IPC channel of a module. @internal */
 export type ReplicaReport =
   /** The agent closes this session when the process dies. The node sends this message again for each new session. */
@@ -68,8 +84,9 @@ export type ReplicaReport =
   | SessionReport
   /** The session has ended, or belongs to another process now. */
   | { readonly type: 'released'; readonly sessionId: string }
-  /** A node starts. The replica is not up before the node has reported its role. */
-  | { readonly type: 'joining'; readonly cluster: string }
+  /** A node starts. The replica is not up before the node has reported its role. Nodes up to 0.8.0 count no attempts. */
+  | { readonly type: 'joining'; readonly cluster: string; readonly countsAttempts?: true }
+  | AttemptsReport
   | {
       readonly type: 'role'
       readonly nodeId: string

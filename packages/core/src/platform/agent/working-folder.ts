@@ -24,7 +24,7 @@ export class WorkingFolder {
   /** `path` names another folder than that of this process. */
   constructor(path?: string) {
     this.#real = path === undefined ? process.cwd() : realPathOf(path)
-    this.path = path ?? givenName(this.#real)
+    this.path = path ?? enteredName ?? givenName(this.#real)
   }
 
   /**
@@ -69,6 +69,15 @@ export function leaveDeletedFolder(): void {
   } catch (error) {
     if (isMainThread && (error as NodeJS.ErrnoException).code === 'ENOENT') process.chdir(createSubstitute())
   }
+}
+
+/** Set by `enterFolder`. */
+let enteredName: string | undefined
+
+/** Moves this process to `folder`, but keeps `name` for its working folder, although that link leads elsewhere. @internal */
+export function enterFolder(folder: string, name: string): void {
+  process.chdir(folder)
+  enteredName = name
 }
 
 /** Resolves the links in a path. A path that leads to nothing stays as it is. @internal */

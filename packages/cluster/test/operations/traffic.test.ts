@@ -1,0 +1,70 @@
+import { expect, test } from 'vitest'
+import { decodeReports } from '../../src/base/members/agent-reports.ts'
+import { trafficOf, trafficWarningOf } from '../../src/operations/fleet/traffic.ts'
+
+const IDLE = {
+  spanMs: 20_000,
+  hasRequests: true,
+  tallies: {},
+  latencies: {},
+  succeededAtMs: {},
+  failedAgainAtMs: {},
+}
+const agentsWith = (...hosts: object[]) =>
+  hosts.map((traffic, index) => ({
+    host: `host-${index}`,
+    reports: decodeReports({ traffic: { ...IDLE, ...traffic } }),
+  })) as never
+const requests = (failures: number, count: number) => ({ tallies: { requests: { count, failures } } })
+
+test('traffic - adds the rates and the histograms of all hosts', () => {
+  const hosts = [
+    { ...requests(1, 180), latencies: { 20: 180 } },
+    { ...requests(4, 20), latencies: { 40: 20 }, spanMs: 2_000 },
+  ]
+  expect(trafficOf(agentsWith(...hosts))).toEqual({
+    requestsPerSecond: 19,
+    errorRatio: 0.025,
+    medianMs: 3.2,
+    p99Ms: 100,
+  })
+  expect([trafficOf(agentsWith({})), trafficOf(agentsWith({ hasRequests: false }))]).toEqual([
+    { requestsPerSecond: 0 },
+    undefined,
+  ])
+})
+
+test.each([
+  [[requests(9, 9)], undefined],
+  [[requests(10, 20)], undefined],
+  [[requests(10, 19)], '52.6 % (10 of 19) of the requests have failed in the last 20 s'],
+  [[requests(5, 5), requests(5, 5)], '100 % (10 of 10) of the requests have failed in the last 20 s'],
+  [
+    [requests(0, 90), requests(10, 10)],
+    'on host-1, 100 % (10 of 10) of the requests have failed in the last 20 s',
+  ],
+])('traffic - the warning for %j is %s', (hosts, warning) =>
+  expect(trafficWarningOf(agentsWith(...hosts))).toBe(warning),
+)
+
+test('traffic - warns of a task that keeps failing, unless its queue has had a success on any host', () => {
+  const warning = (succeededAtMs: object) =>
+    trafficWarningOf(agentsWith({ failedAgainAtMs: { 'queue:mail': 50_000 } }, { succeededAtMs }))
+  const stall = 'tasks of the queue mail keep failing, and none succeeds'
+  expect([{}, { 'queue:other': 50_000 }, { 'queue:mail': 30_000 }].map(warning)).toEqual([
+    stall,
+    stall,
+    stall,
+  ])
+  expect([{ 'queue:mail': 30_001 }, { 'queue:mail': 90_000 }].map(warning)).toEqual([undefined, undefined])
+})
+
+test.each([
+  { spanMs: 0 },
+  { tallies: [] },
+  requests(2, 1),
+  { latencies: { x: 1 } },
+  { succeededAtMs: { a: 'b' } },
+])('traffic - a malformed report is left out: %j', traffic =>
+  expect(trafficOf(agentsWith(traffic))).toBeUndefined(),
+)
