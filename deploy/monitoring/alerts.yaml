@@ -30,6 +30,14 @@ groups:
           summary: The program {{ $labels.program }} of {{ $labels.job }} is in a crash loop, or has too few replicas.
           runbook_url: docs/guides/alerts.md#conclaveprogramfailing
 
+      - alert: ConclaveProgramMostlyFailing
+        expr: max by (job, program) (conclave_program_mostly_failing) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: Most requests or tasks of the program {{ $labels.program }} of {{ $labels.job }} fail.
+          runbook_url: docs/guides/alerts.md#conclaveprogrammostlyfailing
+
       - alert: ConclaveServiceLeaderless
         expr: max by (job, service) (conclave_service_leaderless) > 0
         for: 1m

@@ -34,6 +34,20 @@ tests:
               summary: The program web of shop is in a crash loop, or has too few replicas.
               runbook_url: docs/guides/alerts.md#conclaveprogramfailing
 
+  - name: most requests of one program fail
+    interval: 1m
+    input_series:
+      - { series: 'conclave_program_mostly_failing{job="shop", instance="a", program="web"}', values: 0 1x4 }
+    alert_rule_test:
+      - { eval_time: 1m, alertname: ConclaveProgramMostlyFailing }
+      - eval_time: 2m
+        alertname: ConclaveProgramMostlyFailing
+        exp_alerts:
+          - exp_labels: { severity: warning, job: shop, program: web }
+            exp_annotations:
+              summary: Most requests or tasks of the program web of shop fail.
+              runbook_url: docs/guides/alerts.md#conclaveprogrammostlyfailing
+
   - name: a service has no leader, and gets one again
     interval: 1m
     input_series:

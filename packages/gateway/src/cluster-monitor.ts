@@ -3,6 +3,7 @@ import { type Clock, type Timer } from '@conclave/core'
 import type { ServiceProblem } from '@conclave/discovery'
 import type { NodeTasks } from './contract/recent-tasks.ts'
 import type { ClusterView, Figures, JobCondition } from './contract/view.ts'
+import type { TrafficTrend } from './contract/programs.ts'
 import { ElectionMonitor } from './elections/election-monitor.ts'
 import { ClusterModel } from './model/cluster-model.ts'
 import type { TrendRecorder } from './queues/trend-recorder.ts'
@@ -86,6 +87,11 @@ export class ClusterMonitor {
 
   get recentTasks(): readonly NodeTasks[] {
     return this.#model.recentTasks
+  }
+
+  /** Returns `undefined` for an unknown program. */
+  trafficOf(program: string | null): TrafficTrend | undefined {
+    return this.#model.trafficOf(program, this.#clock.wallMs())
   }
 
   conditionOf(job: JobInfo): JobCondition {

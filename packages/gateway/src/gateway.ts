@@ -167,7 +167,7 @@ export class Gateway {
       ...accessRoutes(),
       ...clusterRoutes(this.#monitor, this.#events),
       ...fleetRoutes(cluster),
-      ...programRoutes(cluster),
+      ...programRoutes(cluster, this.#monitor),
       ...jobRoutes(cluster, this.#monitor),
       ...taskSearchRoutes(cluster),
       ...queueRoutes(cluster, this.#clock),

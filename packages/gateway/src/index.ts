@@ -18,6 +18,7 @@ export type { NodeTasks, RecentTask } from './contract/recent-tasks.ts'
 export type { Election } from './contract/elections.ts'
 export type { Lock, LockContender, Locks } from './contract/locks.ts'
 export type { Access } from './contract/access.ts'
+export type { BakeResult, TrafficTrend } from './contract/programs.ts'
 export type { QueueTrend } from './contract/queue-trend.ts'
 export type { Partition } from './contract/partitions.ts'
 export type {

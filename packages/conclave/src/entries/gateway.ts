@@ -64,6 +64,8 @@ export {
   type QueueEventDetails,
   type QueueFailureDetails,
   type QueueTrend,
+  type BakeResult,
+  type TrafficTrend,
   type ReadZnode,
   type RecentTask,
   type Schedule,

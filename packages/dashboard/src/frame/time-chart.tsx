@@ -21,6 +21,8 @@ interface TimeChartProps {
   /** They are stacked. */
   readonly bars: readonly Series[]
   readonly line?: Series
+  /** Moments that get a vertical line. The legend names the latest, or the one under the pointer. */
+  readonly marks?: readonly { readonly atMs: number; readonly label: string }[]
   /** Rounds the highest value up to the top of the scale. */
   readonly topOf: (values: readonly number[]) => number
   readonly format: (value: number) => string
@@ -28,7 +30,7 @@ interface TimeChartProps {
 
 /** Bars and a line over time. The legend has the values of the period under the pointer. */
 export function TimeChart(props: TimeChartProps): JSX.Element {
-  const { name, fromMs, periodMs, bars, line, topOf, format } = props
+  const { name, fromMs, periodMs, bars, line, marks = [], topOf, format } = props
   const [pointed, point] = useState<number>()
   const all = line === undefined ? bars : [...bars, line]
   const { length } = all[0]!.values
@@ -36,6 +38,8 @@ export function TimeChart(props: TimeChartProps): JSX.Element {
     bars.slice(0, count).reduce((sum, { values }) => sum + (values[i] ?? 0), 0)
   const top = topOf(Array.from({ length }, (_, i) => Math.max(stacked(bars.length, i), line?.values[i] ?? 0)))
   const yOf = (value: number): number => HEIGHT - (HEIGHT * value) / top
+  const xOf = (atMs: number): number => (atMs - fromMs) / periodMs
+  const named = marks.findLast(({ atMs }) => Math.abs(xOf(atMs) - (pointed ?? Infinity)) < 2) ?? marks.at(-1)
   const onPointer = ({ currentTarget, clientX }: PointerEvent): void => {
     const { left, width } = (currentTarget as Element).getBoundingClientRect()
     point(Math.max(0, Math.min(length - 1, Math.floor((length * (clientX - left)) / width))))
@@ -66,6 +70,9 @@ export function TimeChart(props: TimeChartProps): JSX.Element {
           }),
         )}
         {line !== undefined && <path class={line.colour} d={pathOf(line.values, yOf)} />}
+        {marks.map(({ atMs }) => (
+          <path key={atMs} class="mark amber" d={`M${xOf(atMs).toFixed(2)} 0V${HEIGHT}`} />
+        ))}
       </svg>
       <p class="spaced note" aria-hidden="true">
         <span>{timeOfDay(fromMs).slice(0, 5)}</span>
@@ -82,6 +89,11 @@ export function TimeChart(props: TimeChartProps): JSX.Element {
             </li>
           )
         })}
+        {named !== undefined && (
+          <li>
+            <i class="swatch amber" /> {named.label}
+          </li>
+        )}
       </ul>
     </section>
   )

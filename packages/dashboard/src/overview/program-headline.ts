@@ -2,11 +2,12 @@ import type { ClusterView, Trouble } from '@conclave/gateway'
 import { count } from '../frame/format.ts'
 import { nameInSentence } from './stop-questions.ts'
 
-const SERVICE_TROUBLES: readonly Trouble['kind'][] = [
+const SERVING_TROUBLES: readonly Trouble['kind'][] = [
   'serviceLeaderless',
   'shardsOwnerless',
   'serviceUnreachable',
   'tokensFell',
+  'mostlyFailing',
 ]
 
 /** Returns the headline while one of the user's programs or services does not serve. */
@@ -21,7 +22,7 @@ export function alarmOf({
   // A program that has autoscaled to zero is no news beside programs that serve.
   const wanted = unready.filter(({ desired, target }) => desired > 0 || target?.min !== 0)
   const stopped = wanted.length === 0 && unready.length === own.length ? unready : wanted
-  if (stopped.length === 0) return troubles.find(({ kind }) => SERVICE_TROUBLES.includes(kind))?.title
+  if (stopped.length === 0) return troubles.find(({ kind }) => SERVING_TROUBLES.includes(kind))?.title
   const names =
     stopped.length <= 2
       ? stopped.map(({ name }) => nameInSentence(name)).join(' or ')

@@ -1,12 +1,15 @@
-import type { ClusterView } from '@conclave/gateway'
+import type { BakeResult, ClusterView } from '@conclave/gateway'
 import type { JSX } from 'preact'
+import { useState } from 'preact/hooks'
 import { Failure } from '../frame/failure.tsx'
-import { binaryBytes, count, number } from '../frame/format.ts'
+import { binaryBytes, count, number, timeOfDay } from '../frame/format.ts'
 import { useConfirmation } from '../frame/use-confirmation.tsx'
 import { url } from '../live/url.ts'
 import { useAction } from '../live/use-action.ts'
+import { RestartDialog } from './restart-dialog.tsx'
 import { beforeRestarting, beforeStopping } from './stop-questions.ts'
 import { Target } from './target.tsx'
+import { TrafficCharts } from './traffic-charts.tsx'
 
 type Program = NonNullable<ClusterView['programs']>[number]
 
@@ -34,10 +37,17 @@ export function Programs({ view }: { readonly view: ClusterView }): JSX.Element 
 
 function ProgramPicture(program: Program): JSX.Element {
   const { name, target, ready, desired, restarts, memoryBytes, cpu = 0, copies, lastFailure } = program
-  const { rollout, releases = [], isStopped = false } = program
+  const { rollout, bake, traffic, releases = [], isStopped = false } = program
   const { isBusy, failure, act } = useAction()
   const toggle = useAction()
   const { ask, dialog } = useConfirmation()
+  const [isAsking, setAsking] = useState(false)
+  const [baked, setBaked] = useState<BakeResult>()
+  const restart = (bakeTime: string): void => {
+    setBaked(undefined)
+    const path = url`/programs/${name!}/restart`
+    act('POST', bakeTime === '' ? path : path + url`?bakeMs=${bakeTime}`, { onDone: setBaked })
+  }
   return (
     <section aria-label={`Program ${programName(program)}`}>
       <div class="section-head">
@@ -78,6 +88,21 @@ function ProgramPicture(program: Program): JSX.Element {
       ) : (
         releases.length === 1 && <p class="note">Release: {releases[0]!.label}</p>
       )}
+      {bake !== undefined && (
+        <p class="note">
+          Baking{bake.endsAtMs !== undefined && ` until ${timeOfDay(bake.endsAtMs)}`}: {bake.message}.
+        </p>
+      )}
+      {baked !== undefined && (
+        <div role="status">
+          <p class="note">The release is committed: {baked.message}.</p>
+          {baked.warnings.map(warning => (
+            <p key={warning} class="note">
+              Warning: {warning}.
+            </p>
+          ))}
+        </div>
+      )}
       {program.notReady?.map(
         ({ host, place, condition, problem }, index) =>
           condition === 'unready' && (
@@ -87,6 +112,7 @@ function ProgramPicture(program: Program): JSX.Element {
           ),
       )}
       {lastFailure !== undefined && <p class="note">Last failure: {lastFailure}</p>}
+      {traffic !== undefined && <TrafficCharts program={name ?? '(unnamed)'} />}
       {name !== null && (
         <Target
           key={JSON.stringify(target ?? desired)}
@@ -96,12 +122,7 @@ function ProgramPicture(program: Program): JSX.Element {
           target={target}
           present={desired}
         >
-          <button
-            type="button"
-            class="btn small"
-            disabled={isBusy}
-            onClick={() => ask(beforeRestarting(program), () => act('POST', url`/programs/${name}/restart`))}
-          >
+          <button type="button" class="btn small" disabled={isBusy} onClick={() => setAsking(true)}>
             {isBusy ? 'Restarting…' : 'Restart'}
           </button>{' '}
           <button
@@ -120,6 +141,13 @@ function ProgramPicture(program: Program): JSX.Element {
       )}
       <Failure reason={toggle.failure ?? failure} />
       {dialog}
+      {isAsking && (
+        <RestartDialog
+          question={beforeRestarting(program)}
+          onRestart={restart}
+          onClose={() => setAsking(false)}
+        />
+      )}
     </section>
   )
 }

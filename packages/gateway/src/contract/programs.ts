@@ -3,6 +3,43 @@ import { Copy, FleetTarget, Release, Rollout } from './fleet.ts'
 
 const Count = z.int().min(0)
 
+/** Stands for the unnamed program in labels and paths. No program can have this name. */
+export const UNNAMED = '(unnamed)'
+
+const Traffic = z.object({
+  requestsPerSecond: z.number(),
+  errorRatio: z.number().optional().describe('The share of responses with a 5xx status, from 0 to 1.'),
+  medianMs: z.number().optional().describe('The time until the response begins.'),
+  p99Ms: z.number().optional(),
+})
+
+/** The recent traffic of a program, in 90 periods. */
+export const TrafficTrend = z
+  .object({
+    fromMs: z.number().describe('The start of the first period, in milliseconds since 1970.'),
+    periodMs: z.number(),
+    periods: z
+      .array(Traffic.nullable())
+      .readonly()
+      .describe('The oldest first. `null`: the gateway did not run, or the program had not had a request.'),
+    restarts: z
+      .array(z.object({ restartId: z.string(), atMs: z.number(), isRolledBack: z.boolean() }))
+      .readonly(),
+  })
+  .meta({ id: 'TrafficTrend' })
+export type TrafficTrend = z.infer<typeof TrafficTrend>
+
+/** The result of a restart with `bakeMs`. */
+export const BakeResult = z
+  .object({
+    message: z
+      .string()
+      .describe('The failure rates of the new replicas and those before the restart, for people.'),
+    warnings: z.array(z.string()).describe('For example, that there was too little traffic to judge.'),
+  })
+  .meta({ id: 'BakeResult' })
+export type BakeResult = z.infer<typeof BakeResult>
+
 /** A program that agents keep alive, summed over all hosts. */
 export const Program = z.object({
   name: z.string().nullable().describe('`null` stands for all agents without a name.'),
@@ -43,6 +80,20 @@ export const Program = z.object({
     .optional()
     .describe('Up to 20 releases that its replicas run, the most common first.'),
   rollout: Rollout.optional().describe('The progress of a restart or a rollback on all hosts.'),
+  bake: z
+    .object({
+      endsAtMs: z
+        .number()
+        .optional()
+        .describe('When it will be committed. Absent while it replaces replicas.'),
+      message: BakeResult.shape.message,
+    })
+    .optional()
+    .describe('Present during a restart with `bakeMs`.'),
+  traffic: Traffic.optional().describe(
+    'The requests of the last 20 seconds. Absent until a stable port has had one.',
+  ),
+  warning: z.string().optional().describe('Describes requests or tasks that mostly fail.'),
 })
 export type Program = z.infer<typeof Program>
 

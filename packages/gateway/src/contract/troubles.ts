@@ -32,6 +32,7 @@ export const TroubleKind = z.enum([
   'serviceUnreachable',
   'tokensFell',
   'shardsOwnerless',
+  'mostlyFailing',
 ])
 export type TroubleKind = z.infer<typeof TroubleKind>
 

@@ -142,7 +142,8 @@ async function answer(
     const headers = { 'Content-Type': 'application/x-ndjson' }
     return new Response(toLines(value as AsyncIterable<unknown>, problemOf), { headers })
   }
-  if (result === undefined) return new Response(null, { status: status ?? 204 })
+  if (result === undefined || (route.mayBeEmpty === true && value === undefined))
+    return new Response(null, { status: status ?? 204 })
   return Response.json(json(), { status: status ?? 200 })
 }
 

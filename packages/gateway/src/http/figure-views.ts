@@ -5,7 +5,7 @@ import type { Election } from '../contract/elections.ts'
 import type { Fleet } from '../contract/fleet.ts'
 import type { JobDetails } from '../contract/jobs.ts'
 import type { Partition } from '../contract/partitions.ts'
-import type { ProgramView } from '../contract/programs.ts'
+import type { ProgramView, TrafficTrend } from '../contract/programs.ts'
 import type { ListedQueue, QueueOverview } from '../contract/queue-overview.ts'
 import type { QueuedTaskDetails, QueuedTaskPage, StepDetails } from '../contract/queued-tasks.ts'
 import type { QueueDetails } from '../contract/queues.ts'
@@ -93,6 +93,7 @@ const PLAIN_TROUBLES: ReadonlySet<TroubleKind> = new Set([
   'queueStalled',
   'jobStalled',
   'deadLetters',
+  'mostlyFailing',
 ])
 const HIDDEN = 'This token may not read the details.'
 
@@ -126,6 +127,8 @@ const program = only<ProgramView>(
     'failures',
     'memoryBytes',
     'cpu',
+    'traffic',
+    'warning',
     'isPlainNodes',
     'copies',
     'events',
@@ -282,6 +285,7 @@ export const FIGURE_VIEWS: ReadonlyMap<string, View | 'asAnswered'> = new Map<st
   ['/metrics', 'asAnswered'],
   ['/partitions', only<Partition>(['partition', 'nodeId'])],
   ['/programs', program],
+  ['/programs/{name}/traffic', numbersAnd<TrafficTrend>(['restarts'])],
   ['/queue-task-count', numbers],
   ['/queue-tasks', only<QueuedTaskPage>(['next'], { tasks: task })],
   ['/queues', queue],

@@ -55,6 +55,7 @@ function describeRoute(route: Route, components: SchemaComponents): object {
     ...(body && { requestBody: body }),
     responses: {
       [status ?? (hasContent ? 200 : 204)]: { description: 'Done.', ...(content && { content }) },
+      ...(route.mayBeEmpty === true && { 204: { description: 'Done.' } }),
       default: { description: 'The request has failed.', content: problem },
     },
   }

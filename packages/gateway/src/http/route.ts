@@ -38,6 +38,8 @@ export interface Route<Schemas extends RequestSchemas = RequestSchemas> {
   readonly takesLines?: boolean
   /** The schema of the result, or of each line if the result is a stream. */
   readonly result?: z.ZodType
+  /** Whether the route may also answer 204, without its result. */
+  readonly mayBeEmpty?: boolean
   /** The type of the answer. Default JSON. `application/x-ndjson` is a stream of JSON values, one per line. */
   readonly returns?: 'application/json' | 'application/x-ndjson' | 'text/event-stream' | 'text/plain'
   /** Default 200, or 204 without a result. */

@@ -15,7 +15,8 @@ export const MAX_TASK_NAMES = 50
 
 /** The metrics of a cluster. Their number grows only with the number of nodes. */
 export function clusterMetrics(view: ClusterView, figures: Figures): readonly Metric[] {
-  const troubles = TroubleKind.options.map((kind): Sample => [
+  // Some programs fail on purpose, so that kind has its own metric, and leaves alerts on the sum of this one alone.
+  const troubles = TroubleKind.exclude(['mostlyFailing']).options.map((kind): Sample => [
     { kind },
     view.troubles?.find(each => each.kind === kind)?.count ?? 0,
   ])

@@ -1,11 +1,9 @@
-import type { Program } from '../contract/programs.ts'
+import { UNNAMED, type Program } from '../contract/programs.ts'
 import { boundedLabel } from './bounded-label.ts'
 import type { Metric, Sample } from './exposition.ts'
 import { counter, gauge, sumBy } from './samples.ts'
 
 const MAX_PROGRAMS = 100
-/** No program can have this name. */
-const UNNAMED = '(unnamed)'
 
 export function programMetrics(programs: readonly Program[] = []): readonly Metric[] {
   const rows = programs.map(each => ({
@@ -15,6 +13,8 @@ export function programMetrics(programs: readonly Program[] = []): readonly Metr
     releases: each.releases?.length,
     stopped: Number(each.isStopped === true),
     restarting: Number(each.rollout !== undefined),
+    mostlyFailing: Number(each.warning !== undefined),
+    requestsPerSecond: each.traffic?.requestsPerSecond,
   }))
   const labelOf = boundedLabel(
     rows.map(({ name }) => name),
@@ -31,11 +31,20 @@ export function programMetrics(programs: readonly Program[] = []): readonly Metr
       | 'restarts'
       | 'failures'
       | 'memoryBytes'
-      | 'cpu',
+      | 'cpu'
+      | 'mostlyFailing'
+      | 'requestsPerSecond',
   ): Sample[] =>
     sumBy(
       rows.filter(row => row[field] !== undefined),
       row => [{ program: labelOf(row.name) }, row[field]!],
+    )
+  // Ratios and percentiles cannot be added, so the programs beyond the limit have none.
+  const ofTraffic = (field: 'errorRatio' | 'medianMs' | 'p99Ms', divisor: number): Sample[] =>
+    rows.flatMap(({ name, traffic }): Sample[] =>
+      traffic?.[field] === undefined || labelOf(name) !== name
+        ? []
+        : [[{ program: name }, traffic[field] / divisor]],
     )
   return [
     gauge('conclave_program_desired_copies', 'Replicas that should run.', each('desired')),
@@ -56,5 +65,30 @@ export function programMetrics(programs: readonly Program[] = []): readonly Metr
     counter('conclave_program_failures_total', 'Replicas that have failed.', each('failures')),
     gauge('conclave_program_memory_bytes', 'Resident memory of all replicas.', each('memoryBytes')),
     gauge('conclave_program_cpu_cores', 'CPU time of all replicas per second.', each('cpu')),
+    gauge(
+      'conclave_program_request_rate',
+      'Requests per second at its stable ports.',
+      each('requestsPerSecond'),
+    ),
+    gauge(
+      'conclave_program_error_ratio',
+      'The share of responses with a 5xx status.',
+      ofTraffic('errorRatio', 1),
+    ),
+    gauge(
+      'conclave_program_latency_median_seconds',
+      'The median time until a response begins.',
+      ofTraffic('medianMs', 1_000),
+    ),
+    gauge(
+      'conclave_program_latency_p99_seconds',
+      'The 99th percentile of that time.',
+      ofTraffic('p99Ms', 1_000),
+    ),
+    gauge(
+      'conclave_program_mostly_failing',
+      '1 while most of its requests or tasks fail.',
+      each('mostlyFailing'),
+    ),
   ]
 }

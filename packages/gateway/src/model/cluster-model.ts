@@ -17,6 +17,7 @@ import type {
 } from '../contract/view.ts'
 import { JobBoard } from './job-board.ts'
 import { KnownNode } from './known-node.ts'
+import type { TrafficTrend } from '../contract/programs.ts'
 import { ProgramBoard } from './program-board.ts'
 
 /** How far the timeline goes back. */
@@ -50,6 +51,10 @@ export class ClusterModel {
 
   constructor(nowMs: number) {
     this.#startedAtMs = nowMs
+  }
+
+  trafficOf(program: string | null, nowMs: number): TrafficTrend | undefined {
+    return this.#programs.traffic.get(program)?.read(nowMs)
   }
 
   onStatus(status: ClusterStatus, nowMs: number): void {

@@ -1,5 +1,6 @@
 import { describeRelease, replicaConditionOf, type ClusterStatus } from '@conclave/cluster'
 import type { ProgramView } from '../contract/programs.ts'
+import { TrafficHistory } from './traffic-history.ts'
 
 /** Every client gets the whole list after each change. */
 const MAX_EVENTS = 50
@@ -7,11 +8,15 @@ const MAX_EVENTS = 50
 /** Keeps the programs of the latest status, and derives their history from the changes. */
 export class ProgramBoard {
   views: ProgramView[] = []
+  /** By the name of the program. */
+  traffic: ReadonlyMap<string | null, TrafficHistory> = new Map()
   /** The copies that were up in the last status. */
   #upCopies: ReadonlySet<string> | undefined
 
   onStatus({ programs = [], agents }: ClusterStatus, atMs: number): void {
     const upCopies = new Set<string>()
+    this.traffic = new Map(programs.map(({ name }) => [name, this.traffic.get(name) ?? new TrafficHistory()]))
+    for (const program of programs) this.traffic.get(program.name)!.add(program, atMs)
     this.views = programs.map(program => {
       const own = agents.filter(agent => (agent.program ?? null) === program.name)
       const isPlainNodes = program.name === null && !own.some(({ runsService }) => runsService)

@@ -1,13 +1,26 @@
 import { setProgramStopped, type Cluster } from '@conclave/cluster'
+import { MAX_TIMER_MS } from '@conclave/core'
 import { z } from 'zod'
+import type { ClusterMonitor } from '../cluster-monitor.ts'
 import { FleetTarget } from '../contract/fleet.ts'
-import { Program } from '../contract/programs.ts'
+import { BakeResult, Program, TrafficTrend, UNNAMED } from '../contract/programs.ts'
+import { milliseconds } from '../contract/quantities.ts'
+import { HttpError } from '../http/problem.ts'
+import { refuseBody } from '../http/request.ts'
 import { route, type Route } from '../http/route.ts'
 
 const Name = z.object({ name: z.string().describe('The name of the program.') })
 
+const RestartQuery = z.object({
+  bakeMs: milliseconds(0, MAX_TIMER_MS)
+    .optional()
+    .describe(
+      'Commit only after this time, and fail if clearly more requests or tasks fail. The answer then has a body.',
+    ),
+})
+
 /** Operations that list, scale, restart, stop and start programs. */
-export function programRoutes(cluster: Cluster): readonly Route[] {
+export function programRoutes(cluster: Cluster, monitor: ClusterMonitor): readonly Route[] {
   const setStopped = async (name: string, isStopped: boolean): Promise<void> =>
     setProgramStopped(cluster.zk, (await cluster.status()).cluster, name, isStopped)
   return [
@@ -37,8 +50,35 @@ export function programRoutes(cluster: Cluster): readonly Route[] {
       path: '/programs/{name}/restart',
       summary:
         'Replace the replicas of a program one at a time, and answer at the end; a disconnect stops the restart',
+      request: { params: Name, query: RestartQuery },
+      result: BakeResult,
+      mayBeEmpty: true,
+      async handle({ params: { name }, query: { bakeMs }, chunks, signal }) {
+        await refuseBody(chunks, /\bbake(Ms)?\b/, 'put bakeMs into the query')
+        const result: BakeResult = { message: '', warnings: [] }
+        await cluster.restart({
+          name,
+          signal,
+          ...(bakeMs !== undefined && {
+            bakeMs,
+            onBake: ({ message }) => (result.message = message),
+            onWarning: warning => result.warnings.push(warning),
+          }),
+        })
+        return bakeMs === undefined ? undefined : result
+      },
+    }),
+    route({
+      method: 'GET',
+      path: '/programs/{name}/traffic',
+      summary: `Read the requests and restarts of a program during the last 15 minutes; ${UNNAMED} is the unnamed program`,
       request: { params: Name },
-      handle: ({ params, signal }) => cluster.restart({ name: params.name, signal }),
+      result: TrafficTrend,
+      handle({ params: { name } }) {
+        const trend = monitor.trafficOf(name === UNNAMED ? null : name)
+        if (trend === undefined) throw new HttpError(404, `there is no program '${name}'`)
+        return trend
+      },
     }),
     route({
       method: 'POST',
