@@ -22,8 +22,9 @@ export function agentOptionsOf(
   hasProgram: boolean,
 ): Partial<LocalAgentOptions> {
   const { maxMemory, port: ports } = values
+  const listen = stablePortOf(values, hasProgram)
   return {
-    listen: stablePortOf(values, hasProgram),
+    listen: listen && { ...listen, uncountedPaths: (values.check ?? []).flatMap(pathOfCheck) },
     maxMemoryBytes: maxMemory && Math.ceil(maxMemory * 2 ** 20),
     healing: definedOf({ startTimeoutMs: values.startTimeout, maxSilenceMs: values.freezeTimeout }),
     overlap: values.overlap === false ? false : undefined,
@@ -35,4 +36,9 @@ export function agentOptionsOf(
     checks: values.check,
     checkIntervalMs: values.checkInterval,
   }
+}
+
+/** A load balancer often calls the path of an HTTP check too. The root path is real traffic, even if the check uses it. */
+function pathOfCheck(check: string): readonly string[] {
+  return /^https?:\/\/[^/?#]*(\/[^?#]+)/.exec(check)?.slice(1) ?? []
 }

@@ -1,6 +1,13 @@
-import type { AgentInfo, ClusterStatus, Problem, ProgramInfo } from '@conclave/cluster'
-import { count } from './output.ts'
-import { paint, type Shown } from './shown.ts'
+import type {
+  AgentInfo,
+  BakeInfo,
+  ClusterStatus,
+  Problem,
+  ProgramInfo,
+  ProgramTraffic,
+} from '@conclave/cluster'
+import { count, duration } from './output.ts'
+import { paint, shown, type Shown } from './shown.ts'
 import { formatTable, type Column } from './table.ts'
 
 const COLUMNS: readonly Column<ProgramInfo>[] = [
@@ -15,6 +22,14 @@ const COLUMNS: readonly Column<ProgramInfo>[] = [
   { title: 'CPU', isNumber: true, text: cpuOf },
   { title: 'MEMORY', isNumber: true, text: memoryOf },
   { title: 'RELEASE', text: releaseOf },
+]
+
+const TRAFFIC_COLUMNS: readonly Column<ProgramInfo>[] = [
+  { title: 'PROGRAM', text: nameOfProgram },
+  { title: 'REQUESTS/S', isNumber: true, text: ({ traffic }) => rateOf(traffic!) },
+  { title: '5XX', isNumber: true, text: ({ traffic }) => percent(traffic!.errorRatio) },
+  { title: 'MEDIAN', isNumber: true, text: ({ traffic }) => latency(traffic!.medianMs) },
+  { title: 'P99', isNumber: true, text: ({ traffic }) => latency(traffic!.p99Ms) },
 ]
 
 export function nameOfProgram({ name }: Pick<ProgramInfo, 'name'>): string {
@@ -32,7 +47,9 @@ export function ownProgramsOf({
   agents,
 }: Pick<ClusterStatus, 'programs' | 'agents'>): readonly ProgramInfo[] {
   const hasService = agents.some(({ program, runsService }) => program === undefined && runsService)
-  return programs.filter(({ name, problem }) => name !== null || hasService || problem !== undefined)
+  return programs.filter(
+    ({ name, problem, warning }) => name !== null || hasService || (problem ?? warning) !== undefined,
+  )
 }
 
 /** The lines for `status`. */
@@ -52,7 +69,8 @@ export function describePrograms(
         : [`target ${[...new Set([target.min, target.max])].join(' to ')}`]),
       ...(program.releases === undefined ? [] : [`release ${releaseOf(program)}`]),
     ]
-    return [parts.join('  '), ...notesOf(program, problems, '    ')]
+    const traffic = program.traffic === undefined ? [] : [`    ${describeTraffic(program.traffic)}`]
+    return [parts.join('  '), ...traffic, ...notesOf(program, problems, '    ')]
   })
 }
 
@@ -62,15 +80,17 @@ export function programTable(
   problems: readonly Problem[],
   maxWidth: number = Infinity,
 ): readonly Shown[] {
+  const served = programs.filter(({ traffic }) => traffic !== undefined)
   return [
     formatTable(COLUMNS, programs, { maxWidth }),
+    ...(served.length === 0 ? [] : [shown`\n${formatTable(TRAFFIC_COLUMNS, served, { maxWidth })}`]),
     ...programs.flatMap(each => notesOf(each, problems, `${nameOfProgram(each)}: `)),
   ]
 }
 
 /** The program's problems, the progress of its restart, its mixed releases, and each replica that is unready or on trial. */
 function notesOf(
-  { name, rollout, releases = [], notReady = [] }: ProgramInfo,
+  { name, rollout, bake, releases = [], notReady = [] }: ProgramInfo,
   problems: readonly Problem[],
   prefix: string,
 ): readonly Shown[] {
@@ -80,8 +100,11 @@ function notesOf(
   return [
     ...problems
       .filter(each => each.scope === 'program' && each.name === name)
-      .map(({ message }) => paint(prefix + message, 'bad')),
+      .map(({ message, isAdvisory }) =>
+        isAdvisory ? paint(`${prefix}warning: ${message}`, 'warning') : paint(prefix + message, 'bad'),
+      ),
     ...(progress === undefined ? [] : [paint(prefix + progress, 'news')]),
+    ...(bake === undefined ? [] : [paint(prefix + describeBake(bake), 'news')]),
     ...(releases.length > 1 ? releases : []).map(({ replicas, hosts, label }) =>
       paint(`${prefix}${label}  ${count(replicas, 'replica')} on ${hosts.join(', ')}`, 'news'),
     ),
@@ -92,6 +115,33 @@ function notesOf(
       ),
     ),
   ]
+}
+
+function describeBake({ endsAtMs, message }: BakeInfo): string {
+  const left = endsAtMs === undefined ? '' : `, ${duration(Math.max(0, endsAtMs - Date.now()))} left`
+  return `baking${left}: ${message}`
+}
+
+function describeTraffic(traffic: ProgramTraffic): string {
+  const { errorRatio, medianMs, p99Ms } = traffic
+  const details =
+    errorRatio === undefined
+      ? ''
+      : `  ${percent(errorRatio)} 5xx  median ${latency(medianMs)}  p99 ${latency(p99Ms)}`
+  return `${rateOf(traffic)} requests/s${details}`
+}
+
+function rateOf({ requestsPerSecond }: ProgramTraffic): string {
+  return requestsPerSecond.toLocaleString('en', { maximumFractionDigits: requestsPerSecond < 10 ? 2 : 0 })
+}
+
+function percent(ratio: number | undefined): string {
+  return ratio === undefined ? '' : `${(100 * ratio).toLocaleString('en', { maximumSignificantDigits: 3 })} %`
+}
+
+function latency(ms: number | undefined): string {
+  if (ms === undefined) return ''
+  return ms < 1_000 ? `${ms} ms` : `${ms / 1_000} s`
 }
 
 function releaseOf({ releases: [first, second] = [] }: ProgramInfo): string {

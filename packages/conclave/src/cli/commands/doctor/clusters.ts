@@ -2,6 +2,7 @@ import type { ZooKeeper } from '@conclave/client'
 import {
   clusterNames,
   findDamage,
+  findProblems,
   storeHealthOf,
   type ClusterOptions,
   type Damage,
@@ -33,6 +34,7 @@ export async function examineClusters(
 ): Promise<Partial<Examination>> {
   const { signal } = connection
   const findings: Finding[] = []
+  const warnings: Finding[] = []
   const notChecked: string[] = []
   const attempt = async (what: string, check: () => Promise<unknown>): Promise<void> => {
     try {
@@ -45,10 +47,20 @@ export async function examineClusters(
   const examine = async (name: string): Promise<void> => {
     await using cluster = await connectCluster({ ...connection, cluster: name })
     await using live = await LiveNodes.observe(cluster, signal, PATIENCE_MS)
+    const problems = findProblems(live.status)
+    warnings.push(
+      ...problemFindings(
+        problems.filter(({ isAdvisory }) => isAdvisory),
+        name,
+      ),
+    )
     findings.push(
       ...hubFindings(name, live.status.hubs),
       ...live.status.workers.flatMap(worker => workerFindings(name, worker)),
-      ...problemFindings(live.status, name),
+      ...problemFindings(
+        problems.filter(({ isAdvisory }) => !isAdvisory),
+        name,
+      ),
       ...silenceFindings(live),
       ...storeFindings(name, storeHealthOf(live.reports)),
     )
@@ -62,7 +74,7 @@ export async function examineClusters(
   await attempt('nodes of clusters', async () => {
     for (const name of await clusterNames(zk)) await attempt(`nodes of cluster ${name}`, () => examine(name))
   })
-  return { findings, notChecked }
+  return { findings, ...(warnings.length > 0 && { warnings }), notChecked }
 }
 
 function workerFindings(

@@ -30,7 +30,7 @@ export function doctorCommand(): Command {
     .addHelpText(
       'after',
       `
-Exits with code 1 if it finds problems, and 0 otherwise.
+Exits with code 1 if it finds problems, and 0 otherwise. Warnings do not count.
 
 Example:
   $ conclave doctor --connect zk1:2181,zk2:2181,zk3:2181`,
@@ -47,24 +47,26 @@ async function doctor(options: DoctorValues, command: Command): Promise<void> {
     signal: interruptSignal(),
     ...verboseLogger(command),
   })
+  const described = [...describe(found.findings, 'bad'), ...describe(found.warnings ?? [], 'warning')]
   const output = await LineWriter.open(undefined)
   if (json) await output.write(toJson(found))
-  else if (found.findings.length > 0) await output.write(describe(found.findings))
+  else if (described.length > 0) await output.write(joinShown(described, '\n'))
   await output.end()
   if (!json) summarize(found)
   if (found.findings.length > 0) throw new Exit(ExitCode.failure)
 }
 
 /** Formats each finding: its location, then the problem and the advice. */
-function describe(findings: readonly Finding[]): Shown {
-  const described = findings.map(
-    ({ where, problem, advice }) => shown`${paint(where, 'bad')}\n  ${problem}\n  ${advice}`,
-  )
-  return joinShown(described, '\n')
+function describe(findings: readonly Finding[], tone: 'bad' | 'warning'): readonly Shown[] {
+  return findings.map(({ where, problem, advice }) => shown`${paint(where, tone)}\n  ${problem}\n  ${advice}`)
 }
 
-function summarize({ servers, znodes, findings, notChecked }: Examination): void {
+function summarize({ servers, znodes, findings, warnings = [], notChecked }: Examination): void {
   for (const reason of notChecked) say(`Not checked: ${reason}.`)
-  const result = findings.length === 0 ? 'no problems' : count(findings.length, 'problem')
+  const counts = [
+    ...(findings.length === 0 ? [] : [count(findings.length, 'problem')]),
+    ...(warnings.length === 0 ? [] : [count(warnings.length, 'warning')]),
+  ]
+  const result = counts.join(' and ') || 'no problems'
   say(`Checked ${count(servers.length, 'server')} and ${count(znodes, 'znode')}: ${result}.`)
 }

@@ -10,6 +10,8 @@ export interface Examination {
   /** The number of znodes that were checked. */
   readonly znodes: number
   readonly findings: readonly Finding[]
+  /** What may be intended, and so changes no exit code. Absent if there is none. */
+  readonly warnings?: readonly Finding[]
   /** The checks that were not possible, with the reason. */
   readonly notChecked: readonly string[]
 }

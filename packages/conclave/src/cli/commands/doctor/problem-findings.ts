@@ -1,5 +1,5 @@
 import type { ZooKeeper } from '@conclave/client'
-import { findProblems, type ProblemFacts } from '@conclave/cluster'
+import { findProblems, type Problem } from '@conclave/cluster'
 import { messageOf } from '@conclave/core'
 import { readServiceProblems } from '@conclave/discovery'
 import { nameOfProgram } from '../../terminal/describe-programs.ts'
@@ -9,7 +9,9 @@ import type { Finding } from './finding.ts'
 /** Finds the outages that the replicas and callers of services report. */
 export async function examineServices(zk: ZooKeeper, signal: AbortSignal): Promise<Partial<Examination>> {
   try {
-    return { findings: problemFindings({ serviceProblems: await readServiceProblems(zk, signal) }) }
+    return {
+      findings: problemFindings(findProblems({ serviceProblems: await readServiceProblems(zk, signal) })),
+    }
   } catch (error) {
     signal.throwIfAborted()
     return { notChecked: [`services: ${messageOf(error)}`] }
@@ -17,8 +19,8 @@ export async function examineServices(zk: ZooKeeper, signal: AbortSignal): Promi
 }
 
 /** Programs belong to a `cluster`, but services do not. */
-export function problemFindings(facts: ProblemFacts, cluster?: string): Finding[] {
-  return findProblems(facts).map(({ scope, name, state, message, advice }) => {
+export function problemFindings(problems: readonly Problem[], cluster?: string): Finding[] {
+  return problems.map(({ scope, name, state, message, advice }) => {
     const subject = cluster === undefined ? scope : `${scope} of cluster ${cluster}`
     const problem =
       state === undefined ? `In this ${subject}, ${message}.` : `This ${subject} ${state}: ${message}.`

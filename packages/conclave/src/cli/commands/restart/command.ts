@@ -1,3 +1,4 @@
+import type { BakeProgress } from '@conclave/cluster'
 import { codeOf, messageOf, nodeClock } from '@conclave/core'
 import { Command, Option } from 'commander'
 import { showFailure } from '../../agents/find-agents.ts'
@@ -5,11 +6,12 @@ import { withCluster, type ClusterValues } from '../../connecting/with-cluster.t
 import { addConnectionOptions } from '../../input/connection-options.ts'
 import { clusterOption } from '../../input/options.ts'
 import { duration } from '../../input/quantities.ts'
-import { say, warn } from '../../terminal/output.ts'
+import { duration as formatDuration, say, warn } from '../../terminal/output.ts'
 
 interface RestartValues extends ClusterValues {
   readonly name?: string
   readonly trial?: number
+  readonly bake?: number
 }
 
 /** `conclave restart`: a rolling restart of a program that `conclave up` runs. */
@@ -24,6 +26,12 @@ export function restartCommand(): Command {
         duration,
       ),
     )
+    .addOption(
+      new Option(
+        '--bake <duration>',
+        'commit only after this time, and fail if clearly more requests or tasks fail than before',
+      ).argParser(duration),
+    )
     .addHelpText(
       'after',
       `
@@ -32,7 +40,7 @@ Ctrl-C stops the restart, and the remaining replicas keep running.
 Under 'up --rollback', every host then restores the last good release, as it does after a failure.
 
 Examples:
-  $ conclave restart --name web
+  $ conclave restart --name web --bake 2m
   $ conclave restart --connect zk1:2181,zk2:2181 --cluster shop`,
     )
     .action(restart)
@@ -53,7 +61,9 @@ async function restart(host: string | undefined, options: RestartValues, command
       name: options.name,
       host,
       trialMs: options.trial,
+      bakeMs: options.bake,
       onHost,
+      onBake: tellOfBake,
       onWarning: warn,
       signal,
     })
@@ -70,4 +80,9 @@ async function restart(host: string | undefined, options: RestartValues, command
     )
     say(program?.isStopped ? 'The release is accepted.' : 'All replicas are replaced and healthy.')
   })
+}
+
+function tellOfBake({ leftMs, message }: BakeProgress): void {
+  const left = formatDuration(Math.max(1, Math.round(leftMs / 1_000)) * 1_000)
+  say(leftMs === 0 ? `The release is committed: ${message}` : `Baking, ${left} left: ${message}`)
 }

@@ -33,20 +33,21 @@ export const EnsembleStatus = z.object({
   ),
 })
 
+const Finding = z.object({
+  check: z.string().describe('The kind of problem, such as `quorum` or `orphan`.'),
+  where: z.string().describe('A server, or the path of a znode.'),
+  problem: z.string(),
+  advice: z.string(),
+})
+
 /** `conclave doctor` */
 export const Examination = z.object({
   servers: z.array(
     z.object({ server: z.string(), role: z.string().optional(), answerMs: z.number().optional() }),
   ),
   znodes: Count.describe('How many znodes were checked.'),
-  findings: z.array(
-    z.object({
-      check: z.string().describe('The kind of problem, such as `quorum` or `orphan`.'),
-      where: z.string().describe('A server, or the path of a znode.'),
-      problem: z.string(),
-      advice: z.string(),
-    }),
-  ),
+  findings: z.array(Finding),
+  warnings: z.array(Finding).optional().describe('What may be intended, and so changes no exit code.'),
   notChecked: z.array(z.string()).describe('The checks that were not possible, with the reason.'),
 })
 
