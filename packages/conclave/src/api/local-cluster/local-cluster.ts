@@ -321,7 +321,7 @@ async function healthOfCopies(
 ): Promise<CommandAgentOptions['health']> {
   if (checks.length === 0) return undefined
   const health: CommandAgentOptions['health'] = async copy => ({
-    check: await Promise.all(checks.map(async text => checkOfCopy(text, copy, folder.path))),
+    check: await Promise.all(checks.map(async text => checkOfCopy(text, copy, copy.folder ?? folder.path))),
     intervalMs: checkIntervalMs,
   })
   await health({ place: 0, port: 1 })

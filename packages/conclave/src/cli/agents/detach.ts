@@ -2,7 +2,8 @@
 // messages to the waiting command.
 
 import { spawn } from 'node:child_process'
-import { closeSync, fstatSync, openSync } from 'node:fs'
+import { closeSync, existsSync, fstatSync, openSync } from 'node:fs'
+import { parse } from 'node:path'
 import { environmentWithoutOwner, exitCodeOf, type LogLevel } from '@conclave/core'
 import { hideWindows } from '../../api/windows/windows-groups.ts'
 import { Exit, ExitCode } from '../exit.ts'
@@ -27,6 +28,8 @@ export async function detach(name: string, folder: string): Promise<void> {
   const { path, file } = openLog(name, folder)
   const offset = fstatSync(file).size
   const child = spawn(process.execPath, [...process.execArgv, ...process.argv.slice(1)], {
+    // The agent chooses the release itself, even if this command has moved to the last good one.
+    cwd: existsSync(folder) ? folder : parse(folder).root,
     detached: true,
     env: { ...environmentWithoutFiles(environmentWithoutOwner()), [LOG_VARIABLE]: path },
     stdio: ['ignore', file, file, 'ipc'],

@@ -4,6 +4,7 @@ import type { Recipe, RecipeSource } from '@conclave/cluster'
 import { isRecord, movePath, realPathOf, UsageError } from '@conclave/core'
 import type { Option } from 'commander'
 import { readEnvFiles, relocated } from '../input/env-file.ts'
+import { startProblem } from '../input/start-folder.ts'
 import { Fields } from './app-fields.ts'
 import { portPlanOf } from './app-ports.ts'
 import { appOf, namesOf, textsOf, type App, type FileContext } from './app.ts'
@@ -104,6 +105,7 @@ export function recipesOf(app: PlannedApp, started: Ecosystem, options: Ecosyste
   const advice = "needs a new agent: run 'conclave down', and 'conclave up' again"
   return {
     first: app.recipe,
+    problem: startProblem(),
     async read({ relocate, warn }) {
       const present = await readEcosystem(options, relocate)
       const next = present.apps.find(({ name }) => name === app.name)

@@ -6,6 +6,7 @@ import { Option } from 'commander'
 import { readTextFile } from '../../api/text-file.ts'
 import { parseVariables } from './env-syntax.ts'
 import { OPERATOR_VARIABLES } from './operator-variables.ts'
+import { atStart, orLastGood, startProblem } from './start-folder.ts'
 
 /** The variables that files have set. The others come from the environment. */
 const own = new Set<string>()
@@ -16,7 +17,7 @@ const own = new Set<string>()
  */
 export function envFileOption(): Option {
   const load = (path: string, earlier: readonly string[] = []): readonly string[] => {
-    for (const [name, value] of parseVariables(readTextFile(path))) {
+    for (const [name, value] of orLastGood(() => parseVariables(readTextFile(atStart(path))))) {
       if (process.env[name] !== undefined && !own.has(name)) continue
       process.env[name] = value
       own.add(name)
@@ -49,7 +50,7 @@ export function readEnvFiles(paths: readonly string[]): Record<string, string | 
 
 /** The recipes of a program that has no other files. Without `rollback`, they never change. */
 export function envFileRecipes(paths: readonly string[], rollback: boolean): RecipeSource {
-  const first = { variables: readEnvFiles(paths) }
+  const first = { variables: readEnvFiles(paths.map(path => relocated(path, atStart))) }
   const hasChanged = (): boolean => {
     try {
       return !isDeepStrictEqual(readEnvFiles(paths), first.variables)
@@ -59,6 +60,7 @@ export function envFileRecipes(paths: readonly string[], rollback: boolean): Rec
   }
   return {
     first,
+    problem: startProblem(),
     async read({ relocate, warn }) {
       if (rollback) return { variables: readEnvFiles(paths.map(path => relocated(path, relocate))) }
       if (hasChanged())

@@ -3,7 +3,7 @@ import { orAborted, UsageError, WorkingFolder } from '@conclave/core'
 import { Command, Option } from 'commander'
 import { Caller, detach } from '../../agents/detach.ts'
 import { TOKEN_VARIABLE } from '../../connecting/dashboard-access.ts'
-import { readEcosystem } from '../../ecosystem/ecosystem.ts'
+import { readEcosystem, type Ecosystem, type EcosystemOptions } from '../../ecosystem/ecosystem.ts'
 import { isEcosystemFile } from '../../ecosystem/file-name.ts'
 import { isOwnSetting } from '../../ecosystem/own-settings.ts'
 import { checkProgram } from '../../guard/check-program.ts'
@@ -13,6 +13,7 @@ import { addNodeOptions } from '../../input/node-options.ts'
 import { withholdOperatorVariables } from '../../input/operator-variables.ts'
 import { nodesOption } from '../../input/options.ts'
 import { list, positiveDuration } from '../../input/quantities.ts'
+import { atStart, fallBack, locateForRestarts, orLastGood } from '../../input/start-folder.ts'
 import { dashboardTrustOption } from '../../input/trust-option.ts'
 import { interruptSignal } from '../../interrupt.ts'
 import { addListenOptions, stablePortOf } from '../../input/listen-options.ts'
@@ -134,20 +135,32 @@ async function up(words: readonly string[], options: UpOptions, command: Command
   const context = { options, command, caller, onStarted, probes, signal }
   if (options.name !== undefined) (await import('@conclave/cluster')).checkProgramName(options.name)
   if (file === undefined) return await (await import('./up-program.ts')).upProgram(words, context)
-  const source = {
-    file: folder.locate(file),
+  const source = (): EcosystemOptions => ({
+    file: locateForRestarts(folder, file),
     folder: folder.path,
-    envFiles: (options.envFile ?? []).map(path => folder.locate(path)),
+    envFiles: (options.envFile ?? []).map(path => locateForRestarts(folder, path)),
     environment: options.env,
     only: options.only,
     flags: command.options,
-  }
+  })
   // Another process evaluates the file while this one loads the agent.
   const [ecosystem, { upFile }] = await Promise.all([
-    orAborted(readEcosystem(source), signal),
+    orAborted(readFirstEcosystem(source), signal),
     import('./up-file.ts'),
   ])
-  await upFile(ecosystem, source, context)
+  await upFile(ecosystem, source(), context)
+}
+
+/** Falls back to the last good release if the file is broken, or names a missing program. */
+async function readFirstEcosystem(source: () => EcosystemOptions): Promise<Ecosystem> {
+  try {
+    const ecosystem = await readEcosystem(source(), atStart)
+    const { obstacle } = ecosystem.apps.find(app => app.obstacle !== undefined) ?? {}
+    if (obstacle === undefined || !fallBack(obstacle)) return ecosystem
+  } catch (error) {
+    if (!fallBack(error)) throw error
+  }
+  return readEcosystem(source(), atStart)
 }
 
 function givenFlags(command: Command): readonly Option[] {
@@ -193,5 +206,5 @@ function checkProgramUse([file = '']: readonly string[], command: Command): void
     throw new UsageError(
       `${misplaced.long} is for nodes that run task modules: leave out either it or the program`,
     )
-  checkProgram(file)
+  orLastGood(() => checkProgram(file))
 }

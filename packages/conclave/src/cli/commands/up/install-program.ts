@@ -1,3 +1,5 @@
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import { checkProgramName } from '@conclave/cluster'
 import { UsageError } from '@conclave/core'
 import type { Command } from 'commander'
@@ -5,7 +7,7 @@ import { CONNECT_VARIABLE } from '../../../api/settings.ts'
 import { parseS3Location } from '../../../s3/s3-location.ts'
 import { environmentWithoutFiles } from '../../input/env-file.ts'
 import { withVariables } from '../../systemd/environment-file.ts'
-import { checkSystemd, installUnit, readIfPresent, type Unit } from '../../systemd/install-unit.ts'
+import { checkSystemd, installUnit, readIfPresent, UNIT_PATH, type Unit } from '../../systemd/install-unit.ts'
 import { PROGRAM_UNIT_PREFIX, PROGRAM_USER } from '../../systemd/program-units.ts'
 import { provideHome, provideUser } from '../../systemd/unit-user.ts'
 import { say } from '../../terminal/output.ts'
@@ -28,9 +30,10 @@ export async function installProgram(
     throw new UsageError("--systemd needs another --name, because /etc/conclave-hub.env is the hub's file")
   // Every user can read the unit, so a URL with credentials must be refused before it is written.
   if (options.store?.startsWith('s3://')) parseS3Location(options.store)
-  const words = ['conclave', ...argumentsOfUnit(process.argv.slice(2))]
+  const words = [...commandOfUnit(options.envFile !== undefined), ...argumentsOfUnit(process.argv.slice(2))]
   const settings = [
-    `WorkingDirectory=${folder.replaceAll('%', '%%')}`,
+    // The dash lets the unit start while its link dangles, so that the agent can run the last good release.
+    `WorkingDirectory=-${folder.replaceAll('%', '%%')}`,
     `Environment=${quoteForUnit(`PWD=${folder}`)}`,
     // An installed unit stays as it is, and that of 0.7.0 lacks this folder.
     `StateDirectory=conclave-${name}`,
@@ -64,6 +67,16 @@ export async function installProgram(
     )
   say(`The unit runs in ${folder} as the user ${PROGRAM_USER}, with the variables of ${envFile}.`)
   await installUnit(unit, [{ path: envFile, text, mode: 0o600 }])
+}
+
+/**
+ * Node.js exits if any `--env-file` in its arguments is missing, even one that is meant for the script. A `--` ends that search, so
+ * the agent can still fall back to the last good release. The command of some package managers is no Node.js script.
+ */
+function commandOfUnit(hasEnvFile: boolean): readonly string[] {
+  const script = UNIT_PATH.map(folder => join(folder, 'conclave')).find(path => existsSync(path))
+  const isNodeScript = script !== undefined && /^#!.*\bnode\n/.test(readIfPresent(script) ?? '')
+  return hasEnvFile && isNodeScript ? ['node', '--', script] : ['conclave']
 }
 
 /** Removes `--systemd`, and `--connect` with its value, because every user can read a unit and a process's arguments. */

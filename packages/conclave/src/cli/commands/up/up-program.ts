@@ -21,6 +21,7 @@ import { auditLogger } from '../../input/access-options.ts'
 import { connectionOf } from '../../input/connection-options.ts'
 import { envFileRecipes } from '../../input/env-file.ts'
 import { verboseLogger } from '../../input/options.ts'
+import { locateForRestarts } from '../../input/start-folder.ts'
 import { parseTaskModules } from '../../input/task-modules.ts'
 import { aborted } from '../../interrupt.ts'
 import { hex, say, sayAt, warn } from '../../terminal/output.ts'
@@ -73,7 +74,7 @@ export async function upProgram(program: readonly string[], context: UpContext):
     ...agentOptionsOf(options, hasProgram),
     command: hasProgram ? program : undefined,
     recipes: envFileRecipes(
-      (options.envFile ?? []).map(file => folder.locate(file)),
+      (options.envFile ?? []).map(file => locateForRestarts(folder, file)),
       rollback === true,
     ),
     tapOutput: presence.tapOf(name),
