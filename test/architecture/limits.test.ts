@@ -102,6 +102,7 @@ const ROWS: Readonly<Record<string, readonly Source[]>> = {
     name => `conclave/cli/agents/output-memory MAX_${name}_BYTES`,
   ),
   'log of a detached agent': ['conclave/cli/agents/agent-log MAX_LOG_BYTES'],
+  'queues that an agent judges separately': ['supervisor/machines/traffic-meter MAX_QUEUES'],
   'pending requests per replica': [`${PORT} maxPendingRequests`],
   'connections to a stable port': [`${PORT} maxConnections`],
   'idle time of a connection to a stable port': [`${PORT} idleTimeoutMs`],

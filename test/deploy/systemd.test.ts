@@ -212,3 +212,39 @@ test('systemd - --systemd works beside the unit of 0.7.0, and for a user without
     )
   }
 })
+
+test('systemd - a unit with --rollback boots the last good release while its link dangles', async () => {
+  await using project = new Project()
+  await using machine = new SystemdMachine(project.beside('machine'))
+  await project.install(
+    '--global',
+    '--prefix',
+    machine.pathOf('/usr/local'),
+    await project.pack('--no-parts'),
+  )
+  machine.write({
+    '/srv/shop/releases/v1/web.js': WEB,
+    '/srv/shop/releases/v2/web.js': 'process.exit(3)',
+    '/srv/shop/shop.env': 'VERSION=one',
+  })
+  await machine.boot()
+  await machine.run(`ln -s releases/v1 /srv/shop/current; cd /srv/shop/current
+    conclave up --systemd --name shop -n 1 --listen 3000 --rollback --env-file ../../shop.env -- node web.js
+    ln -sfn releases/v2 /srv/shop/current`)
+  const restart = 'conclave restart --name shop --connect embedded:/var/lib/conclave-shop'
+  expect(await machine.try(restart, 'app')).toMatchObject({ code: 1 })
+  await machine.run('rm -r /srv/shop/releases/v2')
+  await machine.halt()
+  await machine.boot()
+  await eventually(async () => expect(await machine.run(ASK)).toBe('one\n'), { everyMs: 1_000 })
+  await machine.run(
+    'systemctl stop conclave-program@shop; rm -r /srv/shop/releases; systemctl start conclave-program@shop',
+  )
+  await eventually(
+    async () =>
+      expect(await machine.run('journalctl -t conclave-shop')).toContain(
+        "the unit's working folder /srv/shop/current does not exist",
+      ),
+    { everyMs: 1_000 },
+  )
+})

@@ -1,9 +1,10 @@
-import { renameSync, rmSync, symlinkSync } from 'node:fs'
+import { rmSync } from 'node:fs'
 import { eventually, freePort } from '@conclave/testing'
-import { expect, onTestFinished, test, vi } from 'vitest'
-import { ask, isRunning, useScenes, web } from './scene.ts'
+import { expect, onTestFinished, test } from 'vitest'
+import { useLinkedHosts } from './linked-hosts.ts'
+import { isRunning, web } from './scene.ts'
 
-const open = useScenes()
+const openHosts = useLinkedHosts()
 
 /** Writes a line to `terms` for each term. `work` is the rest of its lead function. */
 const shop = (version: string, work = '', preferReady = false): string => `
@@ -17,33 +18,6 @@ await shop.lead(async () => {
   appendFileSync(new URL('../terms', import.meta.url), '${version} ' + process.pid + '\\n')
   ${work}
 }, { preferReady: ${preferReady} }).catch(() => {})`
-
-/** Each host has its own link, in a folder of its own. */
-async function openHosts(files: Record<string, string>, hosts: readonly string[] = ['a']) {
-  const scene = await open(
-    Object.fromEntries([...Object.entries(files), ...hosts.map(host => [`${host}/.keep`, ''])]),
-  )
-  vi.stubEnv('XDG_DATA_HOME', scene.path('data'))
-  onTestFinished(() => void vi.unstubAllEnvs())
-  const link = (release: string, onHosts = hosts): void => {
-    for (const host of onHosts) {
-      symlinkSync(scene.path(release), scene.path(`${host}/next`))
-      renameSync(scene.path(`${host}/next`), scene.path(`${host}/current`))
-    }
-  }
-  link('v1')
-  return {
-    ...scene,
-    link,
-    up: (words: string, host = 'a') => scene.conclave(`up --name web ${words}`, { cwd: `${host}/current` }),
-    async restart(words = '--trial 0') {
-      const command = scene.conclave(`restart --name web ${words}`)
-      return { code: (await command.ended).code, text: command.stderr }
-    },
-    answers: async () => Promise.all((await scene.copies()).map(({ port }) => ask(port))),
-    problem: async () => (await scene.cluster.status()).programs![0]!.problem,
-  }
-}
 
 const apps = (programs: Record<string, string>): Record<string, string> =>
   Object.fromEntries(Object.entries(programs).map(([release, text]) => [`${release}/app.cjs`, text]))
@@ -183,7 +157,7 @@ const WORD = apps({
 })
 
 test('variables - a restart rereads --env-file, and rolls its values back', async () => {
-  const { up, restart, untilUp, answers, write, path, cluster, name } = await openHosts({
+  const { up, restart, untilUp, answers, problem, write, path, cluster, name } = await openHosts({
     ...WORD,
     '.env': 'WORD=first\nEXTRA=secret',
   })
@@ -198,6 +172,9 @@ test('variables - a restart rereads --env-file, and rolls its values back', asyn
     text: expect.stringContaining('only the variables could be rolled back'),
   })
   expect(await answers()).toEqual(['second undefined', 'second undefined'])
+  expect(await eventually(problem)).toContain('the next boot would use the variables of a rejected release')
+  write('.env', 'WORD=second')
+  await eventually(async () => expect(await problem()).toBeUndefined())
   rmSync(path('.env'))
   expect(await restart()).toEqual({ code: 1, text: expect.stringMatching(/has not begun: .*\.env/) })
   const [{ agentId }] = (await cluster.status()).agents

@@ -74,9 +74,10 @@ async function openScene(connect: string, name: string, files: Record<string, st
       const [command, ...args] = typeof words === 'string' ? words.split(' ') : words
       const started = new TestProcess(
         process.execPath,
-        [program, command!, '--connect', connect, '--cluster', name, ...args],
+        ['--', program, command!, '--connect', connect, '--cluster', name, ...args],
         {
-          cwd: path(cwd),
+          // systemd starts a unit in the root folder if its link dangles.
+          cwd: existsSync(path(cwd)) ? path(cwd) : '/',
           env: { PWD: path(cwd), TMPDIR: folder.path, npm_config_update_notifier: 'false' },
         },
       )

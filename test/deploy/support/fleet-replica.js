@@ -12,6 +12,7 @@ import { connectCluster } from 'conclave'
 const NOTICE_MS = 500
 /** Three quarters of the default trial. */
 const LATE_MS = 1_500
+const CRASH_MS = 12_000
 
 const { FAULTS, GREETING, JOURNAL, PORT } = process.env
 const replica = `${hostname()}:${process.pid}`
@@ -30,11 +31,15 @@ function fail() {
 note('starts', { greeting: GREETING })
 if (has('exit')) fail()
 if (has('hang')) await sleep(2 ** 30)
+if (has('crash')) void sleep(CRASH_MS).then(fail)
 
 const cluster = await connectCluster({ closeOnSignal: true })
 const shop = cluster.service('shop')
 const relay = async response => [response.status, await response.text()]
 const query = () => [has('database') ? 500 : 200, replica]
+const mail = cluster.queue('mail')
+const RETRIES = { attempts: 40, backoff: { delayMs: 500, maxDelayMs: 500 } }
+let requests = 0
 const routes = {
   '/page': () => [200, replica],
   '/plain': () => [has('bug') ? 500 : 200, replica],
@@ -42,7 +47,9 @@ const routes = {
   '/peer-plain': () => shop.fetch('/plain', { method: 'POST' }).then(relay),
   '/peer-data': () => shop.fetch('/data', { method: 'POST' }).then(relay),
   '/leader': () => shop.fetchLeader('/write', { method: 'POST' }).then(relay),
-  '/write': () => shop.asLeader(query),
+  '/write': () => shop.asLeader(() => (has('asLeader') ? [500, replica] : query())),
+  '/task': async () => [200, await (await mail.add('send', {}, RETRIES)).result()],
+  '/bad-task': async () => [200, (await mail.add('send', { isBad: true }, RETRIES)).id],
 }
 
 function check() {
@@ -52,6 +59,7 @@ function check() {
 }
 
 async function serve(path) {
+  if (has('routes') || (has('flaky') && ++requests % 20 === 0)) return [500, replica]
   const failedChecks = failedAtMs.filter(atMs => performance.now() - atMs >= NOTICE_MS).length
   const arrival = has('database') && { path, failedChecks }
   const answer = await routes[path]()
@@ -75,5 +83,6 @@ async function lead() {
 }
 
 const server = createServer(({ url }, response) => void respond(url, response))
+if (has('worker')) await mail.work({ send: ({ isBad }) => (isBad || has('task') ? fail() : release) })
 await shop.register(server.listen(Number(PORT)))
 await shop.lead(lead, { preferReady: true })

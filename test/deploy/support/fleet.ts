@@ -60,9 +60,23 @@ export interface JournalEntry {
 
 /**
  * `database` fails the check and the routes that need data. `bug` fails `/plain`, which no check notices. `exit` and `hang` strike
- * at the start. `lead` throws at the start of a term, and `lateLead` late in a leader trial.
+ * at the start. `lead` throws at the start of a term, and `lateLead` late in a leader trial. `routes` fails all routes but the
+ * check, `flaky` one request in 20, `asLeader` the leader's route, and `task` each task. `crash` strikes after 12 s. Only a
+ * replica that starts with `worker` runs tasks.
  */
-export type Fault = 'database' | 'bug' | 'exit' | 'hang' | 'lead' | 'lateLead'
+export type Fault =
+  | 'database'
+  | 'bug'
+  | 'exit'
+  | 'hang'
+  | 'lead'
+  | 'lateLead'
+  | 'routes'
+  | 'flaky'
+  | 'asLeader'
+  | 'task'
+  | 'crash'
+  | 'worker'
 
 /** Steady requests through HAProxy. */
 export class Traffic {
