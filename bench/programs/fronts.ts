@@ -25,6 +25,8 @@ export interface Front {
   readonly pid: number
   readonly site?: Site
   readonly restart?: () => Promise<unknown>
+  /** A restart that judges the release by its traffic. */
+  readonly bake?: () => Promise<unknown>
   close(): Promise<unknown>
 }
 
@@ -44,6 +46,7 @@ export async function startConclave(connect: string): Promise<Front> {
     pid: up.pid,
     site,
     restart: () => run(process.execPath, [bin, 'restart', ...shared]),
+    bake: () => run(process.execPath, [bin, 'restart', ...shared, '--bake', '2m']),
     close: () => up.terminate(60_000).then(() => site.remove()),
   }
 }

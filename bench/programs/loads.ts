@@ -5,7 +5,6 @@ import { promisify } from 'node:util'
 import { providedProgram } from './provided-program.ts'
 
 const TIMEOUT_MS = 5_000
-const STEADY_INTERVAL_MS = 20
 const WRK_HEADERS = [
   'User-Agent: wrk',
   'Accept: */*',
@@ -37,13 +36,17 @@ export function send(port: number, agent: Agent | false, path = '/', method = 'G
   })
 }
 
-/** Sends 50 slow requests per second, GET and POST in turns, from before `action` until after it. Returns those that fail. */
-export async function failuresDuring(port: number, action: () => unknown): Promise<Answer[]> {
+/** Sends slow requests at a steady rate, GET and POST in turns, from before `action` until after it. Returns those that fail. */
+export async function failuresDuring(
+  port: number,
+  action: () => unknown,
+  perSecond: number = 50,
+): Promise<Answer[]> {
   const agent = new Agent({ keepAlive: true })
   const answers: Promise<Answer>[] = []
   const timer = setInterval(
     () => answers.push(send(port, agent, '/slow', answers.length % 2 === 0 ? 'GET' : 'POST')),
-    STEADY_INTERVAL_MS,
+    1_000 / perSecond,
   )
   try {
     await sleep(1_000)

@@ -13,9 +13,10 @@ import { measureThroughput, printRatios } from './throughput.ts'
 const FREEZE_SECONDS = 75
 /** pm2 keeps failing after a bad release, so both fronts get the same time. */
 const BAD_RELEASE_SECONDS = 10
+const BAKE_REQUESTS_PER_SECOND = 30
 const OVERLOAD_CONNECTIONS = 2_000
 
-const ROWS = { cpu, restart, releases, kill, overload, freeze }
+const ROWS = { cpu, restart, releases, bake, kill, overload, freeze }
 const { rows, rounds, seconds } = readArguments('npm run bench -- programs', {
   rows: new Choice(['daily', ...(Object.keys(ROWS) as (keyof typeof ROWS)[])] as const),
   rounds: 3,
@@ -64,6 +65,20 @@ async function releases(front: Front): Promise<Figures> {
   await command
   await deploy('good')
   return { 'failed, good release': good.length, 'failed, bad release': bad.length }
+}
+
+/** The release passes its check, but fails all real requests. Both fronts first get a baseline. */
+async function bake({ port, site, restart, bake: deploy = restart }: Front): Promise<Figures> {
+  const act = async (): Promise<void> => {
+    await sleep(1_000 * BAD_RELEASE_SECONDS)
+    site!.link('failing')
+    // Conclave's command exits with code 1.
+    await Promise.all([deploy!().catch(() => {}), sleep(1_000 * BAD_RELEASE_SECONDS)])
+  }
+  const failures = await failuresDuring(port, act, BAKE_REQUESTS_PER_SECOND)
+  site!.link('good')
+  await restart!()
+  return { 'failed, release that answers 500': failures.length }
 }
 
 async function kill({ port }: Front, victim: number): Promise<Figures> {

@@ -5,8 +5,15 @@ import { THIS_BUILD } from '../cluster/builds.ts'
 
 export const APP = join(THIS_BUILD, 'bench/programs/app.cjs')
 
-/** A bad release throws while it loads. */
-export type ReleaseKind = 'good' | 'bad'
+/** A `bad` release throws while it loads. A `failing` release passes its check, but answers 500 on all other routes. */
+export type ReleaseKind = 'good' | 'bad' | 'failing'
+
+const BAD_PROGRAMS = {
+  bad: "throw new Error('broken')",
+  failing: `require('node:http')
+    .createServer(({ url }, response) => response.writeHead(url === '/' ? 200 : 500).end(String(process.pid)))
+    .listen(process.env.PORT, '127.0.0.1')`,
+} as const
 
 /** A folder for each release of `app.cjs`, and a link to the latest. */
 export class Site {
@@ -26,7 +33,7 @@ export class Site {
   link(kind: ReleaseKind): void {
     const release = this.pathOf(`v${++this.#releases}`)
     mkdirSync(release)
-    writeFileSync(join(release, 'app.cjs'), kind === 'good' ? readFileSync(APP) : "throw new Error('broken')")
+    writeFileSync(join(release, 'app.cjs'), kind === 'good' ? readFileSync(APP) : BAD_PROGRAMS[kind])
     symlinkSync(release, this.pathOf('next'))
     renameSync(this.pathOf('next'), this.current)
   }
