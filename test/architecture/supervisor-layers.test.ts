@@ -55,7 +55,10 @@ test('supervisor - its machines are private, and see each other through read-onl
 
 test('supervisor - loads the proxy and undici only on demand', () => {
   expect(filesWith(/from '[./]+\/proxy\/(?!stable-port\.ts)/)).toEqual([])
-  expect(files.find(({ path }) => path === 'proxy/stable-port.ts')!.imports).toEqual(['@conclave/core'])
+  expect(files.find(({ path }) => path === 'proxy/stable-port.ts')!.imports).toEqual([
+    '@conclave/core',
+    '../machines/latencies.ts',
+  ])
   expect(filesWith(/'undici/)).toEqual(['proxy/llhttp.ts'])
 })
 

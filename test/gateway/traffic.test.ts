@@ -2,6 +2,7 @@ import { eventually, freePort } from '@conclave/testing'
 import { expect, test } from 'vitest'
 import { useLinkedHosts } from '../cluster/agent/linked-hosts.ts'
 import { answering, sendSteadily } from '../cluster/agent/steady-requests.ts'
+import { runConclave } from '../support/conclave.ts'
 import { launchBrowser } from './open-dashboard.ts'
 
 const openHosts = useLinkedHosts()
@@ -11,7 +12,7 @@ test(
   'traffic - each view shows it, warns of failures without a problem, and offers a bake',
   { tags: ['browser'] },
   async () => {
-    const { up, link, conclave, cluster, untilUp } = await openHosts({
+    const { up, link, conclave, cluster, connect, untilUp } = await openHosts({
       'v1/app.cjs': answering(200),
       'bad/app.cjs': answering(500),
     })
@@ -54,10 +55,15 @@ test(
     expect((await restart('')).status()).toBe(204)
     await eventually(async () => (await cluster.status()).programs![0]!.warning, PATIENCE)
     const text = expect.stringMatching(/of the requests have failed in the last 20 s/)
-    for (const words of ['status', 'top', 'doctor']) expect(await output(words)).toEqual({ code: 0, text })
+    for (const words of ['status', 'top']) expect(await output(words)).toEqual({ code: 0, text })
+    const doctor = await runConclave(['doctor', '--connect', connect, '--json'])
+    const { findings, warnings } = JSON.parse(doctor.stdout)
+    // The test's server has an open port, which is a finding of its own.
+    expect([findings.filter(({ check }) => check === 'program'), warnings]).toMatchObject([
+      [],
+      [{ where: 'web', problem: text }],
+    ])
     await page.getByRole('heading', { name: 'web mostly fails' }).waitFor()
-    if (process.env['CONCLAVE_PICTURE'] !== undefined)
-      await page.screenshot({ path: `${process.env['CONCLAVE_PICTURE']}/traffic.png`, fullPage: true })
     const failing = (await metrics()).split('\n').filter(line => /^conclave.*failing/i.test(line))
     expect(failing).toEqual([
       'conclave_troubles{kind="programFailing"} 0',
