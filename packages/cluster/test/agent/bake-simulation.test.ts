@@ -78,6 +78,22 @@ test('bake - commits a release without traffic only after its time, and with a n
   expect(whyUnproven(comparisonOf(agentsOf(world), restart.id))).toMatch('too little traffic')
 })
 
+test.each(['throws', 'late'])(
+  "bake - finds a release that fails as leader if the leader's host goes before its turn: %s",
+  folder => {
+    const world = open(1)
+    const restart = world.deploy(folder, world.hosts, BAKE_MS)
+    world.run(
+      600_000,
+      () => restart.asked.length === 2 && restart.asked[1]!.published!.answer?.id === restart.id,
+    )
+    world.election.leader!.host.reboot(120_000)
+    world.disturb()
+    world.settle()
+    expect([restart.asked.length, restart.outcome, world.serving]).toEqual([2, 'failed', six('v1')])
+  },
+)
+
 test('bake - a rejected release does not raise the baseline of the next', () => {
   const world = open(1)
   for (const folder of ['broken-1', 'broken-2', 'quarter'])

@@ -190,6 +190,9 @@ test.each(Object.entries(DEPLOYMENTS))(
         world.settle()
         // A host that is away may hold the leader, or be the only one on which the release fails.
         if (fault === 'partition' || name.includes('last host')) continue
+        // If the leader's host goes before its turn, only a bake can try the new code as leader.
+        const hasMissedHost = restart.outcome === 'committed' && restart.asked.length < world.hosts.length
+        if (fault === 'reboot' && hasMissedHost && /throws|late/.test(name)) continue
         // A rollback runs once, so it ends with a problem if the crash hits its own new replica.
         if (
           fault === 'crash' &&
