@@ -248,7 +248,12 @@ export class Replicas {
         return process.publish({ type: 'verdict', verdict: { ...effect.verdict, isProgramStopped } })
       }
       case 'handOver':
-        return process.publish({ type: 'handOver', election: effect.election, to: effect.to })
+        return process.publish({
+          type: 'handOver',
+          election: effect.election,
+          to: effect.to,
+          awaitsProgress: true,
+        })
       case 'drain':
         if (replica.ending !== undefined) process.endWatch()
         return void this.#drain(replica, effect.port)

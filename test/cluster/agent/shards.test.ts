@@ -1,9 +1,11 @@
 // @module-tag ci
 
 import { renameSync, symlinkSync } from 'node:fs'
+import { join } from 'node:path'
 import { readShardSummaries } from '@conclave/discovery'
 import { eventually } from '@conclave/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { builtRelease, RELEASES, releaseTag } from '../../../scripts/releases.mjs'
 import { useScenes } from './scene.ts'
 
 const open = useScenes()
@@ -139,3 +141,80 @@ test('shards - those of a stopped program are no problem, but those of a lost on
   await eventually(async () => (await summary())!.ownerless === COUNT)
   expect(await problems()).toHaveLength(1)
 })
+
+/** One replica with 32 shards, whose loads and check share a pool of ten. The file `leak` makes new replicas keep their connections. */
+const pooled = (loadMs: number): string => `
+import { appendFileSync, existsSync } from 'node:fs'
+import { createServer } from 'node:http'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { connectCluster } from 'conclave'
+const [waiting, leaks] = [[], existsSync('leak')]
+let free = 10
+const acquire = async () => free-- > 0 || new Promise(resolve => waiting.push(resolve))
+const release = () => void (free++, waiting.shift()?.())
+const rooms = (await connectCluster({ closeOnSignal: true, drainTimeoutMs: 1_000 })).service(process.env.CONCLAVE_CLUSTER)
+const shards = rooms.shards(32, async () => {
+  await acquire()
+  await sleep(existsSync('slow') ? ${loadMs} : 0)
+  if (!leaks) release()
+  appendFileSync('loads', process.pid + '\\n')
+})
+const server = createServer((request, response) =>
+  shards.asOwner(request.url.slice(1), () => String(process.pid)).then(
+    body => response.end(body),
+    error => response.writeHead(error.statusCode, error.headers).end(),
+  ),
+)
+const health = { check: () => acquire().then(release), intervalMs: 200, timeoutMs: 200 }
+await rooms.register(server.listen(process.env.PORT, '127.0.0.1'), { noticeMs: 200, health })
+await shards.serve()`
+
+async function startPooled(loadMs: number, flags: string, options = {}) {
+  const scene = await open({ 'app.mjs': pooled(loadMs) })
+  scene.conclave(`up --name web -n 1 ${flags} -- node app.mjs`, options)
+  const [first] = await scene.untilUp(1)
+  await eventually(() => scene.lines('loads').length === 32)
+  const ask = async (key: number) =>
+    (await scene.cluster.service(scene.name).fetchOwner(`${key}`, `/${key}`, { method: 'POST' })).text()
+  return {
+    ...scene,
+    firstPid: first!.pid,
+    owners: async () =>
+      [...new Set(await Promise.all(Array.from({ length: 200 }, (_, key) => ask(key))))].map(Number),
+    async restart(marker: string) {
+      scene.write(marker, '')
+      const command = scene.conclave('restart --name web --trial 0')
+      return { code: (await command.ended).code, text: command.stderr }
+    },
+  }
+}
+
+const LONG = { tags: ['full'], timeout: 180_000 }
+
+test('shards - a release whose loads leak their connections fails its restart', LONG, async () => {
+  const { restart, owners, firstPid } = await startPooled(0, '--start-timeout 20s')
+  expect(await restart('leak')).toMatchObject({
+    code: 1,
+    text: expect.stringContaining('the new replica 0 has failed'),
+  })
+  expect(await owners()).toEqual([firstPid])
+})
+
+test('shards - loads that make progress may take longer than the start timeout', LONG, async () => {
+  const { restart, owners, firstPid, lines } = await startPooled(4_000, '--start-timeout 12s')
+  expect(await restart('slow')).toMatchObject({ code: 0 })
+  expect([await owners(), lines('loads').length]).toEqual([[expect.not.toBeOneOf([firstPid])], 64])
+})
+
+test(
+  'shards - under a 0.8.0 agent, whose deadline is fixed, a restart passes all at once',
+  { ...LONG, tags: [releaseTag('0.8.0')] },
+  async () => {
+    const program = join(await builtRelease(RELEASES['0.8.0']), 'packages/conclave/bin/conclave.js')
+    const { restart, cluster, name, lines } = await startPooled(0, '--start-timeout 20s', { program })
+    const writes = async () => (await cluster.zk.exists(`/service-shards/${name}`))!.version
+    const before = await writes()
+    expect(await restart('fast')).toMatchObject({ code: 0 })
+    expect([(await writes()) - before, lines('loads').length]).toEqual([1, 64])
+  },
+)

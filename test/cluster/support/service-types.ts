@@ -1,7 +1,7 @@
 // The compiler checks this file. Nothing runs it.
 
 import type { ClusterConnection, ClusterNode, ClusterWithTopics } from '@conclave/cluster'
-import type { Service, ShardedService } from '@conclave/discovery'
+import type { OwnedShard, Service, ShardedService, Shards, StreamingService } from '@conclave/discovery'
 import { expectTypeOf } from 'vitest'
 import { z } from 'zod'
 
@@ -32,8 +32,23 @@ export class Connection implements Pick<ClusterConnection, 'service'> {
 export const mocked: ReturnType<ClusterConnection['service']> = stub
 export const services: Service[] = ['a', 'b'].map(name => cluster.service(name, { format: 'spring' }))
 
+/** These have exactly the members of 0.8.0. */
+declare const lease: Omit<OwnedShard<never>, 'moveSignal'>
+const shardsStub: Shards<never> = {
+  count: 1,
+  shardOf: unused,
+  serve: unused,
+  asOwner: async (_, work) => work(lease),
+}
+const shardedStub: ShardedService = { ...stub, shards: () => shardsStub, fetchOwner: unused }
+export const sharded: ClusterConnection = { ...cluster, service: () => shardedStub }
+export const oldRooms: ShardedService = cluster.service('rooms')
+
 const rooms = cluster.service('rooms')
-expectTypeOf(rooms).toEqualTypeOf<ShardedService>()
+expectTypeOf(rooms).toEqualTypeOf<StreamingService>()
+export const oldShards: Shards<number> = rooms.shards(1, async () => 7, {
+  unload: ({ state }) => expectTypeOf(state).toEqualTypeOf<number>(),
+})
 const shards = rooms.shards(64, async ({ shard }) => new Map([['room', shard]]))
 expectTypeOf(shards.asOwner('room', ({ state }) => state)).toEqualTypeOf<Promise<Map<string, number>>>()
 expectTypeOf(shards.asOwner('room', async ({ fencingToken }) => fencingToken)).toEqualTypeOf<

@@ -4,7 +4,7 @@ import {
   reportFallenTokens,
   ServiceTable,
   type ServiceOptions,
-  type ShardedService,
+  type StreamingService,
 } from '@conclave/discovery'
 import {
   ApplicationElection,
@@ -205,7 +205,7 @@ export abstract class BaseCluster<Tasks> {
     return new Topic(this.zk, name, options)
   }
 
-  service(name: string, options?: ServiceOptions): ShardedService {
+  service(name: string, options?: ServiceOptions): StreamingService {
     return this.#services.get(name, options)
   }
 

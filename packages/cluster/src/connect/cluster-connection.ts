@@ -1,4 +1,4 @@
-import type { Service, ServiceOptions, ShardedService } from '@conclave/discovery'
+import type { Service, ServiceOptions, StreamingService } from '@conclave/discovery'
 import type {
   Config,
   ConfigOptions,
@@ -60,9 +60,9 @@ export interface ClusterConnection<Tasks = AnyTaskModule> extends Cluster<Tasks>
    *
    * @example const response = await cluster.service('shop').fetch('/cart')
    */
-  service<Result extends Service = ShardedService>(name: string, options?: ServiceOptions): NoInfer<Result>
+  service<Result extends Service = StreamingService>(name: string, options?: ServiceOptions): NoInfer<Result>
   /** No call uses this overload. With it and the type parameter, a stub of this method may return a plain `Service`. */
-  service<Result extends Service = ShardedService>(
+  service<Result extends Service = StreamingService>(
     name: string,
     options?: ServiceOptions,
   ): Service | NoInfer<Result>

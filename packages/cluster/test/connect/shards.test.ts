@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { createServer as createTcpServer } from 'node:net'
 import { READ_ACL, shutdownOf } from '@conclave/client'
@@ -23,13 +24,13 @@ async function shardScene(count = 4) {
   const loads: { id: string; shard: number; fencingToken: bigint }[] = []
   const hooks = {
     onLoad: (_id: string, _lease: ShardLease): unknown => 0,
-    onRequest: (_id: string, _owned): unknown => 0,
+    onRequest: (_id: string, _owned, _response): unknown => 0,
   }
   const keys: string[] = []
   const replica = async (id: string, { drainTimeoutMs, ...options }: Record<string, unknown> = {}) => {
-    const handle = ({ request }) =>
+    const handle = ({ request, response }) =>
       shards.asOwner(request.url.slice(1), async owned => {
-        await hooks.onRequest(id, owned)
+        await hooks.onRequest(id, owned, response)
         return owned.state
       })
     const instance = await scene.instance(id, handle, options)
@@ -118,6 +119,26 @@ test('shards - a shard moves only after its admitted requests, which keep their 
   finish.resolve()
   expect([await slow, await next]).toEqual(['a 0', 'b 0'])
   await closing
+})
+
+test.each(['moves', 'vanishes'])('shards - event streams end when their owner %s', CI, async fault => {
+  const { replica, hooks, caller, untilShares, ask } = await shardScene(1)
+  hooks.onRequest = async (id, { moveSignal }, response) => {
+    if (id === 'b') return
+    response.writeHead(200, { 'content-type': 'text/event-stream' }).write('data: one\n\n')
+    await (fault === 'moves' ? once(moveSignal, 'abort') : never())
+  }
+  const a = await replica('a')
+  await untilShares(1)
+  const b = await replica('b')
+  const shop = caller.service('shop')
+  const streams = await Promise.all(Array.from({ length: 12 }, () => shop.fetchOwner('k', '/k')))
+  expect(streams[0]!.url).toBe(`${(await shop.findOwner('k')).origin}/k`)
+  await (fault === 'moves' ? a.stop() : a.vanish())
+  for (const text of await Promise.all(streams.map(stream => stream.text())))
+    expect(text).toBe(`data: one\n\n${fault === 'moves' ? 'a 0' : ''}`)
+  expect([await ask(0), (await shop.findOwner('k')).port]).toEqual(['b 0', b.registration.instance.port])
+  a.http.closeAllConnections()
 })
 
 test('shards - an overdue request holds its shard only for drainTimeoutMs', CI, async () => {
@@ -273,6 +294,14 @@ test('shards - wrong use gets a clear error', CI, async () => {
   for (const count of [0, 1_025, 1.5, NaN, '4'])
     expect(() => shop.shards(count as number, () => {})).toThrow('an integer from 1 to 1024')
   expect(() => shop.shards(2, undefined as never)).toThrow('needs a function')
+  for (const maxConcurrentLoads of [0, 1.5, NaN, '4', null])
+    expect(() => shop.shards(2, () => {}, { maxConcurrentLoads } as never)).toThrow(
+      'an integer from 1, or Infinity',
+    )
+  expect(() => shop.shards(2, () => {}, { unload: true as never })).toThrow('unload must be a function')
+  expect(() => shop.shards(2, () => {}, { unLoad() {} } as never)).toThrow('unLoad')
+  await expect(shop.findOwner(42 as never)).rejects.toMatchObject(usage('the key of findOwner'))
+  await expect(shop.findOwner('k', { timeoutMs: -1 })).rejects.toMatchObject(usage('timeoutMs'))
   const shards = shop.shards(3, () => {})
   expect(() => shop.shards(3, () => {})).toThrow('call shards once')
   await expect(shards.serve()).rejects.toMatchObject(usage('await register before serve'))

@@ -29,7 +29,14 @@ import { checkKey } from '../shards/shard-key.ts'
 import { ShardOwner } from '../shards/shard-owner.ts'
 import { shardPathsOf, type ShardPaths } from '../shards/shard-records.ts'
 import { ShardRoute } from '../shards/shard-route.ts'
-import type { ShardedService, ShardLease, Shards } from '../shards/shards.ts'
+import type {
+  FindOwnerOptions,
+  OwnerAddress,
+  ShardLease,
+  ShardOptions,
+  StreamingService,
+  StreamingShards,
+} from '../shards/shards.ts'
 import { DrainingServer } from './draining-server.ts'
 import { explainShutdown } from './explain-shutdown.ts'
 import { LeaderRoute } from './leader-route.ts'
@@ -68,8 +75,8 @@ const REGISTER_OPTIONS: OptionNames<ServiceRegisterOptions> = {
   timeoutMs: true,
 }
 
-/** See `ShardedService`. Each part starts at its first use, and ends with the client. */
-export class ConnectedService implements ShardedService {
+/** See `StreamingService`. Each part starts at its first use, and ends with the client. */
+export class ConnectedService implements StreamingService {
   readonly name: string
   readonly #zk: ZooKeeper
   readonly #options: Omit<ServiceOptions, 'format' | 'prefetch'>
@@ -187,7 +194,20 @@ export class ConnectedService implements ShardedService {
     })
   }
 
-  shards<State>(count: number, load: (lease: ShardLease) => State | PromiseLike<State>): Shards<State> {
+  async findOwner(key: string, options: FindOwnerOptions = {}): Promise<OwnerAddress> {
+    checkKey('findOwner', key)
+    checkOptions('findOwner', options, { signal: true, timeoutMs: true })
+    checkDuration('timeoutMs', options.timeoutMs)
+    if (this.#zk.state === 'closed') throw new ClosedError(`the connection of the service ${this.name}`)
+    return this.#shardRoute.findOwner(key, options.timeoutMs ?? FETCH_TIMEOUT_MS, options.signal)
+  }
+
+  shards<State>(
+    count: number,
+    load: (lease: ShardLease) => State | PromiseLike<State>,
+    options: ShardOptions<State> = {},
+  ): StreamingShards<State> {
+    checkOptions('shards', options, { unload: true, maxConcurrentLoads: true })
     if (this.#shards !== undefined)
       throw new UsageError(
         `the service ${this.name} already has shards: call shards once, and share its result`,
@@ -197,6 +217,8 @@ export class ConnectedService implements ShardedService {
       serviceName: this.name,
       count,
       load,
+      unload: options.unload,
+      maxConcurrentLoads: options.maxConcurrentLoads,
       candidacy: () => this.#leader.candidacy,
     })
     this.#shards = shards

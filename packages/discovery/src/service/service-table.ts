@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { ZooKeeper } from '@conclave/client'
 import { UsageError } from '@conclave/core'
 import { recipePath } from '@conclave/recipes'
-import type { ShardedService } from '../shards/shards.ts'
+import type { StreamingService } from '../shards/shards.ts'
 import { ConnectedService } from './connected-service.ts'
 import type { ServiceOptions } from './service.ts'
 
@@ -11,7 +11,7 @@ export class ServiceTable {
   readonly #zk: ZooKeeper
   readonly #entries = new Map<
     string,
-    { readonly service: ShardedService; readonly options: ServiceOptions }
+    { readonly service: StreamingService; readonly options: ServiceOptions }
   >()
 
   constructor(zk: ZooKeeper) {
@@ -19,7 +19,7 @@ export class ServiceTable {
   }
 
   /** Throws `UsageError`. */
-  get(name: string, options?: ServiceOptions): ShardedService {
+  get(name: string, options?: ServiceOptions): StreamingService {
     const path = recipePath('service', name)
     if (name.indexOf('/') > 0)
       throw new UsageError(`'${name}' is not a valid service name: only an absolute path may contain a slash`)

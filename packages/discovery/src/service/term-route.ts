@@ -20,6 +20,8 @@ export interface Holder {
   readonly address: Address | undefined
   /** Whether an idempotent request should stop waiting for this holder's response. */
   readonly isReplaced: () => boolean
+  /** Lets the response to a read end with this holder. */
+  readonly follow?: (response: Response) => Response
 }
 
 /** What a route leads to. The texts go into errors. */
@@ -114,7 +116,7 @@ export class TermRoute {
         const result = await this.#attempt(request, holder)
         if (result.response !== undefined) {
           gate.onAnswered(round)
-          return result.response
+          return (request.isSafe && holder.follow?.(result.response)) || result.response
         }
         if (this.#holder !== holder) continue
         obstacle = () => this.#explain(result.obstacle)

@@ -84,6 +84,11 @@ export class Term<L extends Lease = Leadership> {
     }
   }
 
+  /** Resolves when the requests that run now have finished. */
+  async untilIdle(): Promise<void> {
+    await Promise.all(this.#requests)
+  }
+
   /** Declines new requests, and aborts the signal of the work. The admitted requests keep their leadership. */
   end(reason: 'closed' | 'released'): void {
     this.#ending.abort(new LeaseEndedError(`the leadership of ${this.path}`, reason))

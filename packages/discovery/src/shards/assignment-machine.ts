@@ -1,6 +1,7 @@
 // The rule that assigns shards. A rolling restart should move each shard once, so a new member stays empty until its predecessor
 // leaves, or has named it as its successor. The rule compares no versions, so it also fits rollbacks and Kubernetes.
 // A shard that fails to load visits each ready member once, and stays with the last.
+// Each step computes the final shares. While a shard's owner can keep serving it, the shard moves only within its next owner's quota.
 
 import { assert, type Machine } from '@conclave/core'
 import type { Assignment } from '@conclave/recipes'
@@ -68,15 +69,19 @@ export class AssignmentMachine implements Machine<AssignmentEvent, AssignmentEff
       for (const shard of orphans) emptiest(this.#shares, trusted.length > 0 ? trusted : takers).push(shard)
     this.#moveFailing(owners, present)
     this.#rebalance(present, nowMs)
+    const next = new Array<string>(this.#count)
+    for (const [name, shards] of this.#shares) for (const shard of shards) next[shard] = name
+    const held = takers.length > 0 ? this.#findHeld(owners, next, members) : []
+    for (const shard of held) next[shard] = owners[shard]!
+    const isRebalancing = (this.#rebalanceAtMs ?? Infinity) <= nowMs
+    if (isRebalancing && held.length === 0) this.#rebalanceAtMs = undefined
     const wakeAtMs = Math.min(
-      this.#rebalanceAtMs ?? Infinity,
+      isRebalancing ? Infinity : (this.#rebalanceAtMs ?? Infinity),
       this.#history.wakeAtMs,
       ...keepers.map(name => evictions.get(name)!),
     )
     this.wakeAtMs = wakeAtMs === Infinity ? undefined : wakeAtMs
     if (takers.length === 0) return []
-    const next = new Array<string>(this.#count)
-    for (const [name, shards] of this.#shares) for (const shard of shards) next[shard] = name
     const isSame = owners.length === next.length && next.every((name, shard) => name === owners[shard])
     return isSame ? [] : [{ type: 'write', owners: next }]
   }
@@ -124,10 +129,27 @@ export class AssignmentMachine implements Machine<AssignmentEvent, AssignmentEff
       fed.length > 0 && fullest(working).length - emptiest(working, fed).length > 1
     this.#rebalanceAtMs = isUneven() ? (this.#rebalanceAtMs ?? nowMs + REBALANCE_DELAY_MS) : undefined
     if (nowMs < (this.#rebalanceAtMs ?? Infinity)) return
-    this.#rebalanceAtMs = undefined
     while (isUneven()) emptiest(working, fed).push(fullest(working).pop()!)
     for (const [name, shards] of this.#shares)
       this.#shares.set(name, [...working.get(name)!, ...shards.filter(shard => broken.has(shard))])
+  }
+
+  /** Returns the shards that stay with their owners for now, because their next owners are still loading others. */
+  #findHeld(owners: Assignment, next: Assignment, members: Members): number[] {
+    const canWait = (shard: number): boolean => {
+      const name = owners[shard] ?? ''
+      const owner = members.get(name)
+      if (name === next[shard] || owner?.quota === undefined || this.#history.failing.has(shard)) return false
+      return this.#shares.has(name) || owner.state === 'ready' || owner.isBusy === true
+    }
+    return [...this.#shares].flatMap(([name, shards]) => {
+      const { quota = Infinity, isBusy } = members.get(name)!
+      const waiting = shards.filter(canWait)
+      const room = Math.max(0, quota - (shards.length - waiting.length))
+      if (isBusy !== true || quota === Infinity) return waiting.slice(room)
+      // A busy member first gets time to recover, unless the owner is unready too.
+      return waiting.filter((shard, index) => index >= room || members.get(owners[shard]!)!.state === 'ready')
+    })
   }
 
   validate(): void {
@@ -167,5 +189,5 @@ function heirOf(name: string, members: Members): string {
   const { state, successor = '' } = members.get(name) ?? {}
   const heir = members.get(successor)
   if (heir === undefined || heir.successor !== undefined || !isStaying(heir)) return name
-  return heir.state === 'unready' && state === 'ready' ? name : successor
+  return heir.state === 'unready' && heir.isBusy !== true && state === 'ready' ? name : successor
 }

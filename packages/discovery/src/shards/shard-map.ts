@@ -29,10 +29,10 @@ export class ShardMap {
   /** Whether another member has working shards to spare for this member. Rebalancing feeds no unready member. */
   hasSpareFor(name: string): boolean {
     if (this.members.get(name)?.state === 'unready') return false
-    return [...this.members].some(
-      ([other, { failing = [] }]) =>
-        other !== name && this.owners.filter(owner => owner === other).length - failing.length > 1,
-    )
+    const workingAt = (member: string): number =>
+      this.owners.filter(owner => owner === member).length - (this.members.get(member)?.failing?.length ?? 0)
+    const own = Math.max(0, workingAt(name))
+    return [...this.members.keys()].some(other => workingAt(other) - own > 1)
   }
 
   get isComplete(): boolean {

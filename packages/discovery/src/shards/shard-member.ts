@@ -9,7 +9,10 @@ import { encodeMember, type MemberRecord, type MemberStatus, type ShardPaths } f
 /** The loads of many shards end together, and every caller rereads the member after each write. */
 const LOADS_DELAY_MS = 50
 
-type Loads = Pick<MemberRecord, 'failing' | 'slowestLoadMs'>
+/** A check that loads have made fail gets this many intervals after the last load to pass again. An agent may need two successes. */
+export const RECOVERY_INTERVALS = 3
+
+type Loads = Pick<MemberRecord, 'failing' | 'slowestLoadMs' | 'quota'>
 
 export interface ShardMemberOptions {
   readonly name: string
@@ -17,6 +20,8 @@ export interface ShardMemberOptions {
   /** Runs before each creation of the znode, because the servers may have lost their data. */
   readonly prepare: () => Promise<void>
   readonly onRefused: (error: Error) => void
+  /** See `LoadQueueMachine`. */
+  readonly busyUntilMs: () => number
 }
 
 /** Publishes the address and the health of a replica that serves shards. */
@@ -25,6 +30,7 @@ export class ShardMember {
   readonly #paths: ShardPaths
   readonly #name: string
   readonly #candidacy: Candidacy
+  readonly #busyUntilMs: () => number
   readonly #node: PersistentNode
   #offs: readonly (() => void)[] = []
   /** Set while the replica is ready. */
@@ -34,14 +40,23 @@ export class ShardMember {
   #successor: string | undefined
   /** Set if the agent wants this replica to get its share before it has settled. */
   #isSummoned = false
+  /** Set if a 0.8.0 agent waits for a move. Its deadline is fixed, so the move must not be paced. */
+  #isUrgent = false
+  #isBusy = false
+  #busyTimer: Timer | undefined
   #loads: Loads = {}
   #loadsTimer: Timer | undefined
 
-  constructor(zk: ZooKeeper, paths: ShardPaths, { name, candidacy, prepare, onRefused }: ShardMemberOptions) {
+  constructor(
+    zk: ZooKeeper,
+    paths: ShardPaths,
+    { name, candidacy, prepare, onRefused, busyUntilMs }: ShardMemberOptions,
+  ) {
     this.#zk = zk
     this.#paths = paths
     this.#name = name
     this.#candidacy = candidacy
+    this.#busyUntilMs = busyUntilMs
     this.#node = new PersistentNode(zk, childPath(paths.members, name), { ensureParent: prepare })
     this.#node.on('refused', onRefused)
   }
@@ -49,8 +64,9 @@ export class ShardMember {
   async start(signal: AbortSignal): Promise<void> {
     this.#offs = [
       this.#candidacy.readiness.onChange(() => this.#publish()),
-      onHandOverNotice(({ election, to }) => {
+      onHandOverNotice(({ election, to, awaitsProgress }) => {
         if (election !== this.#paths.folder) return
+        this.#isUrgent = awaitsProgress !== true
         if (to === this.#name) this.#isSummoned = true
         else this.#successor = to
         this.#publish()
@@ -83,6 +99,7 @@ export class ShardMember {
   async close(): Promise<void> {
     for (const off of this.#offs) off()
     this.#loadsTimer?.cancel()
+    this.#busyTimer?.cancel()
     this.#unsettle()
     // After a refusal, the end of the session removes the znode.
     await this.#node.close().catch(() => {})
@@ -102,15 +119,29 @@ export class ShardMember {
     const health = this.#health
     if (health.state !== 'ready') this.#unsettle()
     else if (this.#zk.state === 'connected') this.#settling ??= this.#settleLater()
+    this.#noteBusy(health)
     const data = encodeMember({
       process: processName(),
       address: this.#candidacy.address,
       ...health,
       ...this.#loads,
+      ...(this.#isBusy && { isBusy: true, intervalMs: undefined }),
+      ...(this.#isUrgent && { quota: undefined }),
       isSettled: this.#isSettled || this.#isSummoned || undefined,
       successor: this.#successor,
     })
     if (data !== this.#node.data) this.#node.setData(data).catch(() => {})
+  }
+
+  /** A member that recovers stays busy, because its checks already pass. */
+  #noteBusy({ state, intervalMs }: Pick<MemberStatus, 'state' | 'intervalMs'>): void {
+    const { clock } = this.#zk.platform
+    this.#busyTimer?.cancel()
+    if (state !== 'unready') this.#isBusy = false
+    if (intervalMs === undefined) return
+    const leftMs = this.#busyUntilMs() + RECOVERY_INTERVALS * intervalMs - clock.nowMs()
+    this.#isBusy = leftMs > 0
+    if (this.#isBusy) this.#busyTimer = clock.setTimer(leftMs, () => this.#publish(), { unref: true })
   }
 
   #settleLater(): Timer {

@@ -1,3 +1,4 @@
+import { inspect } from 'node:util'
 import { checkDuration, outsideRequests, shutdownOf, type ZooKeeper } from '@conclave/client'
 import { checkOptions, reportToAgent, UsageError, type OptionNames } from '@conclave/core'
 import { amended, NotLeaderError } from '../errors.ts'
@@ -9,11 +10,17 @@ import { checkCount, checkKey, shardOf } from './shard-key.ts'
 import { lockOf, type ShardPaths } from './shard-records.ts'
 import type { ShardSlot } from './shard-slot.ts'
 import { ShardTenure } from './shard-tenure.ts'
-import type { OwnedShard, ShardLease, Shards, ShardServeOptions } from './shards.ts'
+import type {
+  ShardLease,
+  ShardOptions,
+  ShardServeOptions,
+  StreamingShard,
+  StreamingShards,
+} from './shards.ts'
 
 const OPTIONS: OptionNames<ShardServeOptions> = { signal: true, drainTimeoutMs: true }
 
-export interface ShardOwnerOptions<State> {
+export interface ShardOwnerOptions<State> extends ShardOptions<State> {
   readonly paths: ShardPaths
   readonly serviceName: string
   readonly count: number
@@ -23,7 +30,7 @@ export interface ShardOwnerOptions<State> {
 }
 
 /** See `Shards`. Like a leader, it resigns in the first step of a shutdown, while its port is still open. */
-export class ShardOwner<State> implements Shards<State> {
+export class ShardOwner<State> implements StreamingShards<State> {
   readonly count: number
   readonly #zk: ZooKeeper
   readonly #options: ShardOwnerOptions<State>
@@ -35,6 +42,13 @@ export class ShardOwner<State> implements Shards<State> {
     if (typeof options.load !== 'function')
       throw new UsageError(
         'shards needs a function that loads a shard: pass () => {} if there is nothing to load',
+      )
+    const { unload, maxConcurrentLoads: limit = Infinity } = options
+    if (unload !== undefined && typeof unload !== 'function')
+      throw new UsageError('unload must be a function')
+    if (limit !== Infinity && !(Number.isInteger(limit) && limit >= 1))
+      throw new UsageError(
+        `maxConcurrentLoads must be an integer from 1, or Infinity, but it is ${inspect(limit)}`,
       )
     this.count = options.count
     this.#zk = zk
@@ -86,7 +100,7 @@ export class ShardOwner<State> implements Shards<State> {
 
   async asOwner<Result>(
     key: string,
-    work: (owned: OwnedShard<State>) => Result | Promise<Result>,
+    work: (owned: StreamingShard<State>) => Result | Promise<Result>,
   ): Promise<Result> {
     checkKey('asOwner', key)
     if (typeof work !== 'function') throw new UsageError('asOwner needs a key and a function')

@@ -30,8 +30,12 @@ export interface MemberStatus {
   readonly state: (typeof STATES)[number]
   /** Whether it has been ready for `SETTLE_MS`, by its own clock. */
   readonly isSettled?: boolean | undefined
-  /** The interval of its failing check. Absent while it recovers. */
+  /** The interval of its failing check. Absent while it recovers, or is busy. */
   readonly intervalMs?: number | undefined
+  /** Whether it is unready, and its own loads may be the cause. It then keeps its shards. */
+  readonly isBusy?: boolean | undefined
+  /** How many shards a planned move may leave it with. The number grows as they load. Without it, moves are not paced, as in 0.8.0. */
+  readonly quota?: number | undefined
   /** The member that replaces this one in a restart. */
   readonly successor?: string | undefined
   /** Its shards that another member should try, because their loads throw or hang. */
@@ -89,8 +93,19 @@ export function encodeMember({ address: { id, address, port, sslPort }, ...rest 
 
 /** Returns `undefined` for a newer format, and for the data of other programs. */
 export function decodeMember(data: Uint8Array | null): MemberRecord | undefined {
-  const { format, id, process, state, isSettled, intervalMs, successor, failing, slowestLoadMs } =
-    fieldsOf(data)
+  const {
+    format,
+    id,
+    process,
+    state,
+    isSettled,
+    intervalMs,
+    isBusy,
+    quota,
+    successor,
+    failing,
+    slowestLoadMs,
+  } = fieldsOf(data)
   const address = decodeAddress(data)
   if (format !== FORMAT || address === undefined || typeof process !== 'string') return undefined
   return {
@@ -99,6 +114,8 @@ export function decodeMember(data: Uint8Array | null): MemberRecord | undefined 
     state: STATES.find(known => known === state) ?? 'unready',
     isSettled: isSettled === true,
     intervalMs: typeof intervalMs === 'number' ? intervalMs : undefined,
+    isBusy: isBusy === true,
+    quota: isCount(quota) ? quota : undefined,
     successor: typeof successor === 'string' ? successor : undefined,
     failing: Array.isArray(failing) ? failing.filter(isCount) : undefined,
     slowestLoadMs: isCount(slowestLoadMs) ? slowestLoadMs : undefined,

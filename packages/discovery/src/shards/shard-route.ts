@@ -2,9 +2,12 @@ import type { ZooKeeper } from '@conclave/client'
 import { ClosedError } from '@conclave/core'
 import type { ServiceRequest } from '../provider/service-request.ts'
 import { TermRoute } from '../service/term-route.ts'
+import { endWithOwner } from './event-stream.ts'
+import { OwnerWatch } from './owner-watch.ts'
 import { shardOf } from './shard-key.ts'
 import { ShardMapReader, type ShardMap } from './shard-map.ts'
 import { lockOf, type ShardPaths } from './shard-records.ts'
+import type { OwnerAddress } from './shards.ts'
 
 /** Sends the calls that have waited for the count on to their shard. */
 const COUNT_KNOWN = Symbol('the count is known')
@@ -21,6 +24,7 @@ export class ShardRoute {
   readonly #name: string
   /** Each shard has its own route, so a shard that moves or fails holds up no other. */
   readonly #entries = new Map<number, Entry>()
+  readonly #owners: OwnerWatch
   /** Calls wait on this route, which never has a holder, while the count is unknown. */
   #lobby: TermRoute | undefined
   #map: ShardMap | undefined
@@ -31,10 +35,16 @@ export class ShardRoute {
     this.#zk = zk
     this.#paths = paths
     this.#name = name
+    this.#owners = new OwnerWatch(zk, paths, name)
+  }
+
+  findOwner(key: string, timeoutMs: number, signal: AbortSignal | undefined): Promise<OwnerAddress> {
+    this.#keepFollowing()
+    return this.#owners.find(key, timeoutMs, signal)
   }
 
   fetch(key: string, request: ServiceRequest): Promise<Response> {
-    if (!this.#isFollowing) this.#follow().catch((error: unknown) => this.#fail(error))
+    this.#keepFollowing()
     const count = this.#map?.count
     if (count !== undefined) return this.#routeTo(shardOf(key, count)).fetch(request)
     this.#lobby ??= this.#newRoute(this.#paths.folder, 'the shard', 'no replica has served its shards yet')
@@ -77,13 +87,20 @@ export class ShardRoute {
     if (owner === undefined) return entry.route.setHolder(undefined)
     // A member keeps its znode until it has finished its requests.
     const isReplaced = (): boolean => entry.owner !== undefined && this.#map?.members.has(owner) === false
-    entry.route.setHolder({ address: map.members.get(owner)!.address, isReplaced })
+    const follow = (response: Response): Response =>
+      endWithOwner(response, this.#zk.platform.clock, isReplaced)
+    entry.route.setHolder({ address: map.members.get(owner)!.address, isReplaced, follow })
+  }
+
+  #keepFollowing(): void {
+    if (!this.#isFollowing) this.#follow().catch((error: unknown) => this.#fail(error))
   }
 
   async #follow(): Promise<never> {
     this.#isFollowing = true
     for await (const map of new ShardMapReader(this.#zk, this.#paths).follow()) {
       this.#map = map
+      this.#owners.update(map)
       for (const [shard, entry] of this.#entries) this.#update(shard, entry, map)
       if (map.count !== undefined) this.#emptyLobby(COUNT_KNOWN)
     }
@@ -94,6 +111,7 @@ export class ShardRoute {
     this.#isFollowing = false
     this.#map = undefined
     this.#emptyLobby(error)
+    this.#owners.fail(error)
     for (const { route } of this.#entries.values()) route.fail(error)
     this.#entries.clear()
   }

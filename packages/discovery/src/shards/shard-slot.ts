@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events'
 import { shutdownOf, type ZooKeeper } from '@conclave/client'
 import { deferred, warnAloud, orAborted, TimeoutError, type Deferred, type Timer } from '@conclave/core'
 import type { Lease, OwnedPartition } from '@conclave/recipes'
@@ -5,8 +6,10 @@ import { messageWithCause } from '../fetch-failure.ts'
 import { nameOf } from '../service/candidacy.ts'
 import { Term } from '../service/term.ts'
 import { FailureMark } from './failure-mark.ts'
+import type { LoadQueue, LoadTurn } from './load-queue.ts'
 import { lockOf, type ShardPaths } from './shard-records.ts'
-import type { OwnedShard, ShardLease } from './shards.ts'
+import type { ShardLease, StreamingShard } from './shards.ts'
+import type { Unloader } from './unloader.ts'
 
 /** The next owner holds a request this long while it waits for the lock. The caller's backoff would lengthen the pause. */
 export const LOCK_WAIT_MS = 1_000
@@ -24,6 +27,8 @@ export interface SlotContext<State> {
   readonly zk: ZooKeeper
   readonly paths: ShardPaths
   readonly load: (lease: ShardLease) => State | PromiseLike<State>
+  readonly queue: LoadQueue
+  readonly unloader: Unloader<State>
   readonly onChange: () => void
   /** The slowest successful load of any replica. No load hangs while this is `undefined`. */
   readonly slowestLoadMs: () => number | undefined
@@ -32,13 +37,23 @@ export interface SlotContext<State> {
   readonly onNewFailure: (failure: string) => void
 }
 
+interface Serving<State> {
+  readonly term: Term<Lease>
+  readonly owned: StreamingShard<State>
+}
+
 /** One shard at one replica, from its assignment until it moves away. Each lease in this time has its own term and its own load. */
 export class ShardSlot<State> {
-  /** `failed` lasts through the retries, until a load succeeds. */
-  phase: 'waiting' | 'loading' | 'slow' | 'hung' | 'failed' | 'serving' | 'moved' = 'waiting'
+  /** A shard is `waiting` for its lock, and then `queued` behind other loads. `failed` lasts through the retries, until a load succeeds. */
+  phase: 'waiting' | 'queued' | 'loading' | 'slow' | 'hung' | 'failed' | 'serving' | 'moved' = 'waiting'
+  readonly shard: number
   readonly #context: SlotContext<State>
-  readonly #shard: number
-  #serving: { readonly term: Term<Lease>; readonly owned: OwnedShard<State> } | undefined
+  #serving: Serving<State> | undefined
+  #turn: LoadTurn | undefined
+  /** Whether a request has asked for the shard since it last served. */
+  #isWanted = false
+  /** Runs during the first `LOCK_WAIT_MS`. */
+  #lockTimer: Timer | undefined
   /** Whether the shard had failed at its previous owner, and has not loaded since. `undefined` until that is known. */
   #wasBroken: boolean | undefined
   /** The requests that wait for the next phase. */
@@ -46,12 +61,25 @@ export class ShardSlot<State> {
 
   constructor(context: SlotContext<State>, shard: number) {
     this.#context = context
-    this.#shard = shard
+    this.shard = shard
+    this.#lockTimer = context.zk.platform.clock.setTimer(LOCK_WAIT_MS, () => {
+      this.#lockTimer = undefined
+      context.onChange()
+    })
   }
 
   /** Whether the outcome of the load is open. A restart does not wait for a shard that was already too slow for its previous owner. */
   get isLoading(): boolean {
-    return this.phase === 'waiting' || this.phase === 'loading' || (this.phase === 'slow' && !this.#wasBroken)
+    return this.phase === 'waiting' || this.#isAboutToServe || (this.phase === 'slow' && !this.#wasBroken)
+  }
+
+  /** Whether the shard holds up the next shards of a planned move. A long drain does not, because many drains would add up. */
+  get isArriving(): boolean {
+    return this.phase === 'waiting' ? this.#lockTimer !== undefined : this.isLoading
+  }
+
+  get #isAboutToServe(): boolean {
+    return this.phase === 'queued' || this.phase === 'loading'
   }
 
   get isFailing(): boolean {
@@ -68,13 +96,17 @@ export class ShardSlot<State> {
   }
 
   /** Set while the shard admits requests. */
-  get admitting(): { readonly term: Term<Lease>; readonly owned: OwnedShard<State> } | undefined {
+  get admitting(): Serving<State> | undefined {
     return this.#serving?.term.isAdmitting === true ? this.#serving : undefined
   }
 
   /** Waits while the shard is about to serve. */
   async untilDecided(): Promise<void> {
+    this.#isWanted = true
+    this.#turn?.want()
     if (this.phase === 'waiting') await this.#untilChanged(LOCK_WAIT_MS)
+    // A queue can stall under `maxConcurrentLoads`, and the request then returns to its caller.
+    if (this.phase === 'queued') await this.#untilChanged(SLOW_LOAD_MS)
     while (this.phase === 'loading') await this.#untilChanged(SLOW_LOAD_MS)
   }
 
@@ -86,50 +118,72 @@ export class ShardSlot<State> {
   async own({ lease, signal }: OwnedPartition): Promise<void> {
     if (signal.aborted) return
     const { zk, paths } = this.#context
-    const term = new Term(zk, lockOf(paths, this.#shard), lease)
+    const term = new Term(zk, lockOf(paths, this.shard), lease)
     const end = (): void => {
       term.end(shutdownOf(zk).hasBegun('leave') ? 'closed' : 'released')
       this.#serving = undefined
       if (this.phase !== 'failed') this.#enter('waiting')
     }
     // The term passes on the reason of a lease that has ended, so its listener must come first.
-    const serving = term.serve(held => this.#load(term, held))
+    const serving = term.serve(held => this.#serve(term, held))
     if (signal.aborted) end()
     signal.addEventListener('abort', end)
     // A load that outlives its lease must not keep this replica from asking for the lock again.
     await orAborted(serving, lease.signal).finally(() => signal.removeEventListener('abort', end))
   }
 
-  async #load(term: Term<Lease>, held: Lease): Promise<void> {
-    const { zk, paths, load, onLoaded, onNewFailure } = this.#context
-    const { clock } = zk.platform
-    const shard = this.#shard
-    const mark = new FailureMark(zk, paths, shard, term.leadership)
+  /** Waits for the shard's turn, loads it, and resolves once it is unloaded. `held.signal` aborts when the term ends. */
+  async #serve(term: Term<Lease>, held: Lease): Promise<void> {
+    const { zk, paths, queue, unloader } = this.#context
+    const mark = new FailureMark(zk, paths, this.shard, term.leadership)
     void mark.existed.then(existed => (this.#wasBroken ??= existed))
+    // Each stream of the shard listens to this signal.
+    setMaxListeners(0, held.signal)
+    const isRetry = this.phase === 'failed'
+    if (!isRetry) this.#enter('queued')
+    // After a lost lease, the previous state may still hold a file or a device.
+    await orAborted(unloader.untilUnloaded(this.shard), held.signal)
+    const turn = queue.add({ isRetry, isWanted: this.#isWanted })
+    this.#turn = turn
+    try {
+      await orAborted(turn.started, held.signal)
+      if (!held.signal.aborted) await this.#load(term, held, turn, mark)
+    } finally {
+      turn.end('dropped')
+    }
+  }
+
+  async #load(term: Term<Lease>, held: Lease, turn: LoadTurn, mark: FailureMark): Promise<void> {
+    const { zk, paths, load, unloader, onLoaded, onNewFailure } = this.#context
+    const { clock } = zk.platform
+    const shard = this.shard
     if (this.phase !== 'failed') this.#enter('loading')
     const startMs = clock.nowMs()
-    // A move does not wait for a slow load, because the load may never end.
-    const abandoning = new AbortController()
-    let timer: Timer | undefined = clock.setTimer(SLOW_LOAD_MS, () => {
-      if (!term.isAdmitting) return
-      if (this.phase === 'loading') this.#enter('slow')
-      void mark.set(new TimeoutError(`the load of shard ${shard}`, SLOW_LOAD_MS))
-      term.onEnd(() => abandoning.abort())
-      timer = this.#watchForHang()
-    })
-    held.signal.addEventListener('abort', () => timer?.cancel())
+    const watch = this.#watchLoad(term, turn, mark)
+    const loading = (async (): Promise<StreamingShard<State>> => {
+      const state = await load({ ...held, shard })
+      // An abandoned load still waits in line for a pool, so its success is progress for the loads behind it.
+      turn.end('loaded')
+      if (!watch.hasHung() || !held.signal.aborted) onLoaded(clock.nowMs() - startMs)
+      return { ...term.leadership, shard, state, moveSignal: held.signal }
+    })()
+    // An abandoned load may still succeed, and then needs its unload too.
+    const unloaded = loading.then(
+      owned => unloader.unloadAfter(term, owned),
+      () => {},
+    )
     try {
-      const state = await orAborted(Promise.resolve(load({ ...held, shard })), abandoning.signal)
-      timer?.cancel()
-      if (held.signal.aborted) return
-      this.#serving = { term, owned: { ...term.leadership, shard, state } }
+      const owned = await orAborted(loading, watch.abandoned).finally(watch.cancel)
+      if (held.signal.aborted) return await unloaded
+      this.#serving = { term, owned }
       this.#wasBroken = false
-      onLoaded(clock.nowMs() - startMs)
+      this.#isWanted = false
       this.#enter('serving')
       await mark.clear()
+      await unloaded
     } catch (error) {
-      timer?.cancel()
       if (held.signal.aborted) return
+      turn.end('failed')
       await mark.set(error)
       if (this.phase !== 'failed') {
         warnAloud(shutdownOf(zk).settings.logger, 'a shard cannot be loaded', {
@@ -143,24 +197,51 @@ export class ShardSlot<State> {
     }
   }
 
-  /** Starts when the load becomes slow. A shard that was too slow for its previous owner stays here, so that its load can finish. */
-  #watchForHang(): Timer | undefined {
+  /** Marks a running load as slow, and then as hung. A move abandons a slow load, because the load may never end. */
+  #watchLoad(
+    term: Term<Lease>,
+    turn: LoadTurn,
+    mark: FailureMark,
+  ): { readonly abandoned: AbortSignal; readonly hasHung: () => boolean; readonly cancel: () => void } {
     const { zk, slowestLoadMs, onNewFailure } = this.#context
-    const slowestMs = slowestLoadMs()
-    if (slowestMs === undefined || this.#wasBroken !== false) return undefined
-    const limitMs = Math.max(HUNG_LOAD_MS, HUNG_LOAD_FACTOR * slowestMs)
-    return zk.platform.clock.setTimer(limitMs - SLOW_LOAD_MS, () => {
-      if (this.phase !== 'slow') return
+    const { clock } = zk.platform
+    const abandoning = new AbortController()
+    let hasHung = false
+    // The limit grows with each slower load that succeeds, so loads that wait in line for a pool do not hang.
+    const checkForHang = (elapsedMs: number): void => {
+      const slowestMs = slowestLoadMs()
+      if (slowestMs === undefined) return
+      const limitMs = Math.max(HUNG_LOAD_MS, HUNG_LOAD_FACTOR * slowestMs)
+      if (elapsedMs < limitMs) {
+        timer = clock.setTimer(limitMs - elapsedMs, () => checkForHang(limitMs))
+        return
+      }
+      turn.end('dropped')
+      // A shard that was too slow for its previous owner stays here, so that its load can finish.
+      if (this.phase !== 'slow' || this.#wasBroken !== false) return
       onNewFailure(
-        `the load of shard ${this.#shard} has not finished in ${limitMs / 1_000} s, although earlier loads took at most ${slowestMs / 1_000} s`,
+        `the load of shard ${this.shard} has not finished in ${limitMs / 1_000} s, although earlier loads took at most ${slowestMs / 1_000} s`,
       )
+      hasHung = true
       this.#enter('hung')
-    })
+    }
+    const onSlow = (): void => {
+      term.onEnd(() => abandoning.abort())
+      if (!term.isAdmitting) return
+      if (this.phase === 'loading') this.#enter('slow')
+      void mark.set(new TimeoutError(`the load of shard ${this.shard}`, SLOW_LOAD_MS))
+      checkForHang(SLOW_LOAD_MS)
+    }
+    // The session keeps the process alive while this timer matters.
+    let timer = clock.setTimer(SLOW_LOAD_MS, onSlow, { unref: true })
+    return { abandoned: abandoning.signal, hasHung: () => hasHung, cancel: () => timer.cancel() }
   }
 
   #enter(phase: ShardSlot<State>['phase']): void {
     if (this.phase === 'moved' || this.phase === phase) return
     this.phase = phase
+    this.#lockTimer?.cancel()
+    this.#lockTimer = undefined
     for (const { resolve } of this.#waiters) resolve()
     this.#context.onChange()
   }

@@ -10,13 +10,18 @@ import {
 } from '@conclave/core'
 import { PartitionMember, uniqueMemberName } from '@conclave/recipes'
 import { nameOf, type Candidacy } from '../service/candidacy.ts'
+import { LOAD_WINDOW } from './load-queue-machine.ts'
+import { LoadQueue } from './load-queue.ts'
 import { ShardMapReader, type ShardMap } from './shard-map.ts'
 import { ShardMember } from './shard-member.ts'
 import { decodeSettings, encodeSettings } from './shard-records.ts'
 import { ShardSlot, type SlotContext } from './shard-slot.ts'
+import type { ShardOptions } from './shards.ts'
+import { Unloader } from './unloader.ts'
 import { writeAssignments } from './write-assignment.ts'
 
-export interface TenureOptions<State> extends Pick<SlotContext<State>, 'zk' | 'paths' | 'load'> {
+export interface TenureOptions<State>
+  extends Pick<SlotContext<State>, 'zk' | 'paths' | 'load'>, ShardOptions<State> {
   readonly serviceName: string
   readonly count: number
   readonly candidacy: Candidacy
@@ -39,17 +44,26 @@ export class ShardTenure<State> {
   #wrongCount: string | undefined
   /** The first shard that has newly failed to load. */
   #loadFailure: string | undefined
+  /** Set from an eviction for unreadiness until a shard serves again. */
+  #wasEvicted = false
   #failure: { readonly error: unknown } | undefined
   #lastReport = ''
   #lastRefusal: string | undefined
 
   constructor(options: TenureOptions<State>) {
-    const { zk, paths, load, candidacy, drainTimeoutMs } = options
+    const { zk, paths, load, unload, maxConcurrentLoads, candidacy, drainTimeoutMs } = options
+    const queue = new LoadQueue(zk.platform.clock, maxConcurrentLoads)
     const name = uniqueMemberName(zk)
     const onRefused = (error: Error): void => this.#onRefused(error)
     this.#options = options
     this.#name = name
-    this.#member = new ShardMember(zk, paths, { name, candidacy, onRefused, prepare: () => this.#prepare() })
+    this.#member = new ShardMember(zk, paths, {
+      name,
+      candidacy,
+      onRefused,
+      prepare: () => this.#prepare(),
+      busyUntilMs: () => queue.busyUntilMs,
+    })
     this.#locks = new PartitionMember(zk, paths.folder, {
       name,
       drainTimeoutMs,
@@ -60,6 +74,8 @@ export class ShardTenure<State> {
       zk,
       paths,
       load,
+      queue,
+      unloader: new Unloader(zk, unload, drainTimeoutMs),
       onChange: () => this.#report(),
       slowestLoadMs: () => Math.max(this.#slowestMs.own, this.#slowestMs.seen) || undefined,
       onLoaded: durationMs => {
@@ -71,7 +87,7 @@ export class ShardTenure<State> {
     }
   }
 
-  /** Resolves after `stop` or the end of the connection, once the admitted requests have finished. */
+  /** Resolves after `stop` or the end of the connection, once the admitted requests and the unloads have finished. */
   async run(): Promise<void> {
     const { zk, paths, count } = this.#options
     const { signal } = this.#stopping
@@ -89,6 +105,7 @@ export class ShardTenure<State> {
     if (agentVerdict()?.isProgramStopped && zk.state === 'connected') zk.create(paths.stopped).catch(() => {})
     await this.#locks.close()
     await this.#member.close()
+    await this.#slotContext.unloader.untilUnloaded()
     reportToAgent({
       type: 'shardsEnded',
       path: paths.folder,
@@ -141,6 +158,8 @@ export class ShardTenure<State> {
       if (owner === this.#name && !this.slots.has(shard))
         this.slots.set(shard, new ShardSlot(this.#slotContext, shard))
     })
+    const isUnready = map.members.get(this.#name)?.state === 'unready'
+    this.#wasEvicted ||= isUnready && this.slots.size === 0 && moved.some(([, slot]) => !slot.isCorrupt)
     this.#map = { version: map.version, isComplete: map.isComplete, hasSpare: map.hasSpareFor(this.#name) }
     for (const { slowestLoadMs = 0 } of map.members.values())
       this.#slowestMs.seen = Math.max(this.#slowestMs.seen, slowestLoadMs)
@@ -162,13 +181,16 @@ export class ShardTenure<State> {
 
   #report(): void {
     if (this.#stopping.signal.aborted) return
-    const { paths, serviceName } = this.#options
+    const { paths, serviceName, maxConcurrentLoads = Infinity } = this.#options
     const slots = [...this.slots.values()]
-    const failing = [...this.slots].flatMap(([shard, { needsOtherOwner }]) => (needsOtherOwner ? shard : []))
+    const failing = slots.filter(({ needsOtherOwner }) => needsOtherOwner).map(({ shard }) => shard)
+    const served = slots.filter(({ phase }) => phase === 'serving').length
+    if (served > 0) this.#wasEvicted = false
     const areAllFailing = slots.every(({ isFailing }) => isFailing)
     this.#member.setLoads({
       failing: failing.length > 0 ? failing : undefined,
       slowestLoadMs: this.#slowestMs.own || undefined,
+      quota: slots.filter(({ isArriving }) => !isArriving).length + Math.min(LOAD_WINDOW, maxConcurrentLoads),
     })
     const report = {
       type: 'shards',
@@ -177,9 +199,10 @@ export class ShardTenure<State> {
       member: this.#name,
       version: this.#map.version,
       assigned: slots.length,
+      served,
       isLoading: !this.#map.isComplete || slots.some(({ isLoading }) => isLoading),
       areAllFailing,
-      lacksShare: this.#map.hasSpare && failing.length === slots.length,
+      lacksShare: this.#map.hasSpare || this.#wasEvicted,
       failure: this.#loadFailure,
     } as const
     const text = JSON.stringify(report)

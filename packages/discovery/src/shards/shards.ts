@@ -17,12 +17,58 @@ export interface OwnedShard<State> extends ShardLease {
   readonly state: State
 }
 
+/** What the function of `asOwner` gets. */
+export interface StreamingShard<State> extends OwnedShard<State> {
+  /**
+   * Aborts when the shard starts to move, or its lease is lost. End each event stream and WebSocket on it, so that the client
+   * reconnects to the next owner. `signal` aborts only when the lease has ended.
+   */
+  readonly moveSignal: AbortSignal
+}
+
+/** The options of `StreamingService.shards`. */
+export interface ShardOptions<State> {
+  /**
+   * Frees what a load has opened. It runs once for each successful load, after the shard's requests have finished, and also after
+   * a lost lease. A planned move waits for it, within `drainTimeoutMs`. Do not save state here, because a crash skips it.
+   */
+  readonly unload?: ((owned: OwnedShard<State>) => unknown) | undefined
+  /**
+   * How many loads this replica runs at once. `Infinity` starts all together. Under a limit, a load must not wait for another shard.
+   * Default: 8, and more while the loads do not slow down, or hang.
+   */
+  readonly maxConcurrentLoads?: number | undefined
+}
+
+/** The options of `StreamingService.findOwner`. */
+export interface FindOwnerOptions {
+  /** Ends the wait for an owner. */
+  readonly signal?: AbortSignal | undefined
+  /** How long to wait for an owner, in milliseconds. Default 30,000. */
+  readonly timeoutMs?: number | undefined
+}
+
+/** Where the owner of a shard listens. */
+export interface OwnerAddress {
+  /** The registered address of the owner. */
+  readonly host: string
+  /** Its TLS port if it has one. */
+  readonly port: number
+  /** Such as `http://10.0.0.7:3000`. It starts with `https` for a TLS port. */
+  readonly origin: string
+  /**
+   * Close your connection to the owner when this aborts: a second after the shard has started to move, at once when the owner has
+   * lost its session, and when this process shuts down.
+   */
+  readonly signal: AbortSignal
+}
+
 /** The options of `Shards.serve`. */
 export interface ShardServeOptions {
   /** Stops serving. The shards move to other replicas, as in a graceful shutdown. */
   readonly signal?: AbortSignal | undefined
   /**
-   * How long a moving shard waits for its functions, in milliseconds. A function that takes longer overlaps the next owner.
+   * How long a moving shard waits for its functions and for `unload`, in milliseconds. A function that takes longer overlaps the next owner.
    * Default: the connection's `drainTimeoutMs`.
    */
   readonly drainTimeoutMs?: number | undefined
@@ -50,7 +96,7 @@ export interface Shards<State> {
 }
 
 /**
- * What `cluster.service` returns: a `Service` whose replicas can also divide keys among themselves.
+ * A `Service` whose replicas can also divide keys among themselves.
  *
  * @example
  * const rooms = cluster.service('rooms')
@@ -70,4 +116,30 @@ export interface ShardedService extends Service {
    * `fetchLeader`. The caller need not register, or know the count.
    */
   fetchOwner(key: string, path: string, init?: ServiceFetchInit): Promise<Response>
+}
+
+/** `Shards` whose requests learn when their shard starts to move. It is a separate type, so that a stub of `Shards` needs no `moveSignal`. */
+export interface StreamingShards<State> extends Shards<State> {
+  /** See `Shards.asOwner`. */
+  asOwner<Result>(
+    key: string,
+    work: (owned: StreamingShard<State>) => Result | Promise<Result>,
+  ): Promise<Result>
+}
+
+/** What `cluster.service` returns: a `ShardedService` whose shards can also hold streams, connections and timers. */
+export interface StreamingService extends ShardedService {
+  /** See `ShardedService.shards`. */
+  shards<State>(
+    count: number,
+    load: (lease: ShardLease) => State | PromiseLike<State>,
+    options?: ShardOptions<State>,
+  ): StreamingShards<State>
+  /**
+   * Returns the address of the owner of the key's shard, for connections that `fetchOwner` cannot carry, such as a WebSocket.
+   * Waits while the shard has no owner. The shard can move at any time, so the owner must still call `asOwner`.
+   *
+   * @example const { host, port, signal } = await rooms.findOwner('lobby')
+   */
+  findOwner(key: string, options?: FindOwnerOptions): Promise<OwnerAddress>
 }

@@ -254,3 +254,66 @@ test('assignment - a member on trial keeps its failing shards', () => {
   group.set('c', { state: 'trial', failing: group.shardsOf('c') })
   expect(group.shares).toEqual({ a: 0, b: 2, c: 2 })
 })
+
+/** The member accepts `window` more shards than it has. */
+function load(group: Group, name: string, window: number, status: MemberStatus = { state: 'ready' }): void {
+  group.set(name, { ...status, quota: group.shardsOf(name).length + window })
+}
+
+/** Member `a` has begun to pass its 20 shards to `next`. */
+function passing(): Group {
+  const group = new Group(20, 'a')
+  load(group, 'next', 8, { state: 'trial' })
+  load(group, 'a', 8, { state: 'ready', successor: 'next' })
+  group.wait(60_000)
+  expect(group.shares).toEqual({ a: 12, next: 8 })
+  return group
+}
+
+test('assignment - a successor gets shards as it loads them, whoever writes', () => {
+  const group = passing()
+  group.changeWriter()
+  group.set('next', { state: 'trial', quota: 9 })
+  expect(group.shares).toEqual({ a: 11, next: 9 })
+  for (let round = 0; round < 2; round++) load(group, 'next', 8, { state: 'trial' })
+  expect([group.shares, group.moves]).toEqual([{ a: 0, next: 20 }, 20])
+})
+
+test.each<[string, MemberStatus | undefined]>([
+  ['has gone', undefined],
+  ['leaves', { state: 'leaving', quota: 20 }],
+  ['drains', { state: 'draining', quota: 20 }],
+  ['is unready', { ...UNREADY, quota: 20 }],
+  ['has no quota, like 0.8.0', { state: 'ready' }],
+])('assignment - the rest passes at once if the predecessor %s', (_, status) => {
+  const group = passing()
+  if (status === undefined) group.remove('a')
+  else group.set('a', { ...status, successor: 'next' })
+  expect([group.shares['next'], group.moves]).toEqual([20, 20])
+})
+
+test('assignment - a busy successor keeps its shards, and gets more only once it has recovered', () => {
+  const group = passing()
+  load(group, 'next', 8, { state: 'unready', isBusy: true })
+  group.wait(60_000)
+  expect(group.shares).toEqual({ a: 12, next: 8 })
+  load(group, 'next', 8, { state: 'trial' })
+  expect([group.shares, group.moves]).toEqual([{ a: 4, next: 16 }, 16])
+})
+
+test('assignment - rebalancing follows the quotas without further delays, and moves no shard twice', () => {
+  const group = new Group(100, 'ab')
+  for (const name of 'abcd') load(group, name, 8)
+  group.wait(SETTLE_MS + REBALANCE_DELAY_MS)
+  expect(group.shares).toMatchObject({ c: 8, d: 8 })
+  for (const name of 'cccddd') load(group, name, 8)
+  expect([group.shares, group.moves]).toEqual([{ a: 25, b: 25, c: 25, d: 25 }, 50])
+})
+
+test('assignment - the shards of an evicted member ignore the quotas', () => {
+  const group = new Group(100, 'ab')
+  load(group, 'a', 8)
+  load(group, 'b', 8, UNREADY)
+  group.wait(UNREADY.intervalMs!)
+  expect(group.shares).toEqual({ a: 100, b: 0 })
+})

@@ -1,55 +1,13 @@
-import { ZooKeeper } from '@conclave/client'
+import type { ZooKeeper } from '@conclave/client'
 import { sleep } from '@conclave/core'
-import { SimulatedServer } from '@conclave/testing'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { ServiceRequest } from '../../src/provider/service-request.ts'
 import { NESTED_WAIT_MS } from '../../src/service/nested-call.ts'
-import { OwnReadiness } from '../../src/service/own-readiness.ts'
 import { TermRoute } from '../../src/service/term-route.ts'
 import { REBALANCE_DELAY_MS, SETTLE_MS } from '../../src/shards/assignment-machine.ts'
-import { readShardOutages, readShardSummaries } from '../../src/shards/read-shards.ts'
-import { ShardOwner } from '../../src/shards/shard-owner.ts'
 import { lockOf, shardPathsOf } from '../../src/shards/shard-records.ts'
 import { HUNG_LOAD_MS, SLOW_LOAD_MS } from '../../src/shards/shard-slot.ts'
-import type { ShardLease } from '../../src/shards/shards.ts'
-
-/** Replicas without HTTP servers. */
-async function start(count: number) {
-  const simulated = await SimulatedServer.start()
-  onTestFinished(() => simulated.close())
-  const connect = async () => {
-    const process = simulated.process()
-    const zk = await ZooKeeper.connect(simulated.connectString, { platform: process.platform })
-    return { process, zk }
-  }
-  const { zk: observer } = await connect()
-  const readiness = new OwnReadiness({ health: { isHealthy: true, problem: undefined } }, undefined)
-  const candidacy = () => ({
-    address: { id: 'a', address: 'a', port: 80, sslPort: null },
-    noticeMs: 0,
-    readiness,
-  })
-  return {
-    clock: simulated.clock,
-    async replica(load: (lease: ShardLease) => unknown = () => {}) {
-      const { process, zk } = await connect()
-      const shards = new ShardOwner(zk, {
-        paths: shardPathsOf('shop'),
-        serviceName: 'shop',
-        count,
-        load,
-        candidacy,
-      })
-      const stopping = new AbortController()
-      void shards.serve({ signal: stopping.signal })
-      // Each call lets only a limited number of round trips pass.
-      for (let step = 0; step < 10; step++) await simulated.clock.advance(10)
-      return { process, zk, shards, stop: () => stopping.abort() }
-    },
-    shares: async () => (await readShardSummaries(observer))[0]!.replicas.map(({ shards }) => shards),
-    outages: () => readShardOutages(observer, undefined),
-  }
-}
+import { start } from './virtual-shards.ts'
 
 test('shards - a request waits for a load within its limit, and a slower load is a problem until it ends', async () => {
   const { clock, replica, outages } = await start(1)

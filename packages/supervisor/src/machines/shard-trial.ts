@@ -1,6 +1,7 @@
 // The last part of a successor's trial, if the program serves shards. The old replica passes its shards to the successor, and stays
 // until they have loaded. If the successor fails, the shards therefore return. Without an overlap, the old replica's shards have
 // gone to the other replicas. A restart then makes the successor take its share, so that no further replica stops for an untried release.
+// Shards move a few at a time, so the timeout starts again whenever the move has got further than before.
 
 import type { ShardsReport } from '@conclave/core'
 import { CANDIDACY_TIMEOUT_MS, type HandOverEffect } from './leader-trial.ts'
@@ -17,6 +18,15 @@ export interface ShardTrialPlan {
   readonly isRestart: boolean
 }
 
+/** What the old replica expects of its successor for one service. */
+interface Debt {
+  readonly assigned: number
+  /** How many shards it served at the handover. 0 if it was unready, because it may then lose them to any replica. */
+  readonly served: number
+  /** How many of its shards it did not serve. They may fail at the successor too. */
+  excused: number
+}
+
 export class ShardTrial {
   /** Set if the successor does not serve the shards of the old replica. */
   warning: string | undefined
@@ -25,8 +35,10 @@ export class ShardTrial {
   wakeAtMs: number | undefined
   readonly #table: TableView
   readonly #plan: ShardTrialPlan
-  /** The paths of the shards that the old replica was asked to pass on. */
-  #passed: readonly string[] | undefined
+  /** By path, the shards that the old replica was asked to pass on. */
+  #passed: ReadonlyMap<string, Debt> | undefined
+  /** The best values so far. A shard that moves back and forth is no progress. */
+  #best = { served: 0, remaining: Infinity }
   /** The paths of the shards of which the successor was asked to take its share. */
   readonly #summoned = new Set<string>()
   readonly #startMs: number
@@ -42,6 +54,7 @@ export class ShardTrial {
     if (this.wakeAtMs === undefined) return []
     if (this.#passed === undefined && !this.#awaitServe(nowMs)) return []
     const effects = [...(this.#passed === undefined ? this.#handOver(nowMs) : []), ...this.#summon()]
+    this.#noteProgress(nowMs)
     if (effects.length === 0) this.#judge(nowMs >= this.wakeAtMs)
     return effects
   }
@@ -73,9 +86,32 @@ export class ShardTrial {
       const to = reportOf(next, path)?.member
       return to === undefined ? [] : [{ type: 'handOver', replica: old, election: path, to }]
     })
-    this.#passed = effects.map(({ election }) => election)
+    this.#passed = new Map(
+      effects.map(({ election }) => {
+        const report = reportOf(old, election)!
+        return [
+          election,
+          { assigned: report.assigned, served: old.state === 'ready' ? servedBy(report) : 0, excused: 0 },
+        ]
+      }),
+    )
     this.wakeAtMs = nowMs + this.#table.startTimeout.ms
     return effects
+  }
+
+  #noteProgress(nowMs: number): void {
+    let remaining = 0
+    for (const [path, debt] of this.#passed!) {
+      const report = reportOf(this.#plan.old, path)
+      if (report === undefined) continue
+      remaining += report.assigned
+      debt.excused = Math.max(debt.excused, report.assigned - servedBy(report))
+    }
+    const served = this.#loaders.reduce((sum, report) => sum + (report.served ?? 0), 0)
+    const best = this.#best
+    if (served > best.served || remaining < best.remaining)
+      this.wakeAtMs = nowMs + this.#table.startTimeout.ms
+    this.#best = { served: Math.max(served, best.served), remaining: Math.min(remaining, best.remaining) }
   }
 
   #summon(): readonly HandOverEffect[] {
@@ -93,7 +129,7 @@ export class ShardTrial {
 
   #judge(isLate: boolean): void {
     const { next, isRestart } = this.#plan
-    const pending = this.#findPending()
+    const pending = this.#findPending(isLate)
     if (pending !== undefined && !isLate && (isRestart || this.#table.hasServers)) return
     this.wakeAtMs = undefined
     if (!isRestart) return
@@ -103,21 +139,47 @@ export class ShardTrial {
     else if (broken !== undefined) this.failure = `it can load none of its shards of ${broken.serviceName}`
   }
 
-  #findPending(): ShardsReport | undefined {
-    const { old, next } = this.#plan
-    const isMoving = ({ path, assigned, version }: ShardsReport): boolean =>
-      this.#passed!.includes(path) && (assigned > 0 || (reportOf(next, path)?.version ?? Infinity) < version)
-    // Without an overlap, the shards of the old replica have gone to the earlier successors.
-    const loaders =
-      old === next ? this.#table.wanted.filter(({ release }) => release === next.release) : [next]
+  #findPending(isLate: boolean): ShardsReport | undefined {
+    const { old } = this.#plan
     return (
-      old.reports.shards.find(report => old.isUp && isMoving(report)) ??
-      this.#lacking[0] ??
-      loaders
-        .flatMap(({ isUp, reports }) => (isUp || old !== next ? reports.shards : []))
-        .find(({ isLoading }) => isLoading)
+      old.reports.shards.find(report => old.isUp && this.#isMoving(report)) ??
+      // Rebalancing may skip a working successor, and part of a share is enough of a trial.
+      this.#lacking.find(({ served = 0 }) => !isLate || served === 0) ??
+      this.#loaders.find(({ isLoading }) => isLoading) ??
+      this.#plan.next.reports.shards.find(report => this.#fallsShort(report))
     )
   }
+
+  /** If the successor has seen a later assignment with fewer shards, they may be on their way back to the old replica. */
+  #isMoving({ path, assigned, version }: ShardsReport): boolean {
+    const [debt, next] = [this.#passed!.get(path), reportOf(this.#plan.next, path)]
+    if (debt === undefined) return false
+    if (assigned > 0 || next === undefined) return assigned > 0
+    return next.version < version || (next.version > version && next.assigned < debt.assigned)
+  }
+
+  /** Rebalancing may give some of the shards to a third replica, but never the last. */
+  #fallsShort(report: ShardsReport): boolean {
+    const debt = this.#passed!.get(report.path)
+    if (!this.#plan.isRestart || debt === undefined || servedBy(report) >= debt.served) return false
+    // `#judge` fails such a successor at once.
+    if (report.assigned > 1 && report.areAllFailing) return false
+    return report.assigned === 0 || report.assigned - servedBy(report) > debt.excused
+  }
+
+  /** Without an overlap, the shards of the old replica have gone to the earlier successors. */
+  get #loaders(): readonly ShardsReport[] {
+    const { old, next } = this.#plan
+    if (old !== next) return next.reports.shards
+    return this.#table.wanted.flatMap(({ isUp, release, reports }) =>
+      isUp && release === next.release ? reports.shards : [],
+    )
+  }
+}
+
+/** A 0.8.0 replica reports no such count. */
+function servedBy({ served, assigned }: ShardsReport): number {
+  return served ?? assigned
 }
 
 function reportOf({ reports }: ReplicaView, path: string): ShardsReport | undefined {

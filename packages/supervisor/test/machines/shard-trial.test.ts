@@ -149,3 +149,68 @@ test('shard trial - a shard that fails does not stop a rollback', () => {
     ['2 draining', '3 ready'],
   ])
 })
+
+const LATE = failed('it has not loaded its shards of shop in time')
+
+test.each<[string, number, Partial<ShardsReport>]>([
+  ['all are on their way back', 2, { version: 3, served: 0 }],
+  ['some are on their way back', 2, { version: 3, assigned: 2, served: 2 }],
+  ['a 0.8.0 successor has lost them', 2, { version: 3 }],
+  ['a third replica has got them all', 3, { version: 3, served: 0 }],
+  ['it fails to load a shard that was served', 2, { version: 2, assigned: 4, served: 3 }],
+])('shard trial - a successor that loads nothing more still fails if %s', (_, version, report) => {
+  const script = inTrial()
+  serve(script, 2, { version: 2, assigned: 4, served: 0, isLoading: true })
+  serve(script, 1, { version })
+  serve(script, 2, report)
+  expect(script.take()).toEqual([])
+  script.wait(script.machine.table.startTimeout.ms)
+  expect(script.take().sort()).toEqual([LATE, 'drain 2'])
+})
+
+test('shard trial - rebalancing may give some of the shards to a third replica', () => {
+  const script = inTrial()
+  serve(script, 2, { version: 3, assigned: 2, served: 2 })
+  serve(script, 1, { version: 3 })
+  expect(script.take()).toEqual(['drain 1'])
+})
+
+test('shard trial - a shard that the old replica did not serve may fail again', () => {
+  const script = inTrial()
+  serve(script, 1, { assigned: 4, served: 3 })
+  serve(script, 2, { version: 2, assigned: 4, served: 3 })
+  serve(script, 1, { version: 2 })
+  expect(script.take()).toEqual(['drain 1'])
+})
+
+test('shard trial - each further shard restarts the timeout, but a shard that returns does not', () => {
+  const script = inTrial()
+  const timeoutMs = script.machine.table.startTimeout.ms
+  const step = (served: number): void => {
+    script.wait(timeoutMs - 1)
+    serve(script, 2, { version: 2, assigned: 4, served, isLoading: true })
+  }
+  for (const served of [1, 2, 3, 2]) step(served)
+  serve(script, 2, { version: 2, assigned: 4, served: 3, isLoading: true })
+  expect(script.take()).toEqual([])
+  script.wait(1)
+  expect(script.take().sort()).toEqual([LATE, 'drain 2'])
+})
+
+test.each([
+  [0, LATE],
+  [1, 'drain 2'],
+])(
+  'shard trial - without an overlap, a successor stays below its share with %i shards',
+  (served, outcome) => {
+    const script = Script.with(2, { overlap: false })
+    for (const id of [1, 2]) serve(script, id, { assigned: 4 })
+    script.restart()
+    script.end(1)
+    serve(script, 3, { assigned: served, served, lacksShare: true })
+    script.bringUp(3)
+    expect(script.take()).not.toContain(outcome)
+    script.wait(script.machine.table.startTimeout.ms)
+    expect(script.take()).toContain(outcome)
+  },
+)

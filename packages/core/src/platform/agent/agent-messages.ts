@@ -48,10 +48,12 @@ export interface ShardsReport {
   readonly version: number
   /** How many shards the replica should own. */
   readonly assigned: number
+  /** How many of these shards have loaded. 0.8.0 omits it. */
+  readonly served?: number | undefined
   /** Whether one of these shards has neither loaded nor failed yet, or any shard still waits for its assignment. */
   readonly isLoading: boolean
   readonly areAllFailing: boolean
-  /** Whether the replica has no working shard, although rebalancing could give it some. */
+  /** Whether rebalancing could give the replica more shards, or it has lost its shards because it was unready. */
   readonly lacksShare?: boolean | undefined
   /** Set once a shard has failed here whose previous load had worked. It has the error's name and code, but not its message. */
   readonly failure?: string | undefined
@@ -149,6 +151,8 @@ export interface HandOverNotice {
   readonly type: 'handOver'
   readonly election: string
   readonly to: string
+  /** The agent waits for as long as shards keep loading. 0.8.0 omits it, and has a fixed deadline. */
+  readonly awaitsProgress?: true | undefined
 }
 
 /** What an agent tells a replica. @internal */

@@ -1,0 +1,59 @@
+import { expect, test } from 'vitest'
+import {
+  LOAD_WINDOW,
+  LoadQueueMachine,
+  OVERDUE_MS,
+  STALL_MS,
+  type LoadQueueEvent,
+} from '../../src/shards/load-queue-machine.ts'
+
+function queueOf(count: number, limit?: number, isRetry = false) {
+  const machine = new LoadQueueMachine<number>(limit)
+  const step = (nowMs: number, event: LoadQueueEvent<number> = { type: 'wake' }): number[] => {
+    const ids = machine.step({ ...event, nowMs }).map(({ id }) => id)
+    machine.validate()
+    return ids
+  }
+  const first = Array.from({ length: count }, (_, id) =>
+    step(0, { type: 'add', id, isRetry, isWanted: false }),
+  ).flat()
+  const finish = (nowMs: number, ids: readonly number[]) =>
+    ids.flatMap(id => step(nowMs, { type: 'end', id, outcome: 'loaded' }))
+  return { machine, step, first, finish }
+}
+
+test('load queue - the window grows while loads stay fast, and shrinks when they slow down', () => {
+  const { first, finish } = queueOf(200)
+  const second = finish(100, first)
+  const third = finish(200, second)
+  const fourth = finish(900, third)
+  expect([first, second, third].map(ids => ids.length)).toEqual([LOAD_WINDOW, 12, 18])
+  expect(fourth.length).toBeLessThan(12)
+})
+
+test('load queue - overdue loads make room for ever more others', () => {
+  const { machine, step } = queueOf(200)
+  expect([step(OVERDUE_MS.min - 1), machine.wakeAtMs]).toEqual([[], OVERDUE_MS.min])
+  expect([1, 2, 3, 4, 5].map(() => step(machine.wakeAtMs!).length)).toEqual([8, 16, 32, 64, 72])
+  expect(machine.wakeAtMs).toBeUndefined()
+})
+
+test('load queue - a limit holds for overdue loads too, and wanted loads start first', () => {
+  const { machine, step, first, finish } = queueOf(6, 1)
+  for (const id of [4, 2, 4, 0]) step(0, { type: 'want', id })
+  step(0, { type: 'end', id: 1, outcome: 'dropped' })
+  step(0, { type: 'add', id: 9, isRetry: false, isWanted: true })
+  expect([first, step(60_000), machine.wakeAtMs]).toEqual([[0], [], undefined])
+  expect(finish(60_000, [0, 0, 4, 2, 9, 3, 5])).toEqual([4, 2, 9, 3, 5])
+})
+
+test('load queue - hung loads and retries do not keep a replica busy', () => {
+  const { machine, step, finish } = queueOf(2)
+  finish(500, [0])
+  expect(machine.busyUntilMs).toBe(500 + STALL_MS)
+  step(20_000, { type: 'end', id: 1, outcome: 'dropped' })
+  step(21_000, { type: 'add', id: 1, isRetry: true, isWanted: false })
+  expect(machine.busyUntilMs).toBe(500)
+  step(22_000, { type: 'end', id: 1, outcome: 'failed' })
+  expect(machine.busyUntilMs).toBe(500)
+})
