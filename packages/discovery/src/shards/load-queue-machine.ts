@@ -16,15 +16,15 @@ const CONGESTION_FACTOR = 1.5
 /** The window grows by half in each round. A doubling would overshoot a pool by seconds of work. */
 const GROWTH_PER_LOAD = 0.5
 
-/** Running loads count as work in progress for this long after the last load has started or ended. */
+/** Running loads count as work in progress for this long after the last success, or after the first load of a burst. */
 export const STALL_MS = 10_000
 
 export type LoadQueueEvent<Id> =
   | { readonly type: 'add'; readonly id: Id; readonly isRetry: boolean; readonly isWanted: boolean }
   /** A request waits for this load. */
   | { readonly type: 'want'; readonly id: Id }
-  /** `dropped`: the load has not started, hangs, or was abandoned. */
-  | { readonly type: 'end'; readonly id: Id; readonly outcome: 'loaded' | 'failed' | 'dropped' }
+  /** `dropped`: the load has not started, has thrown, hangs, or was abandoned. */
+  | { readonly type: 'end'; readonly id: Id; readonly outcome: 'loaded' | 'dropped' }
   | { readonly type: 'wake' }
 
 export interface LoadQueueEffect<Id> {
@@ -56,15 +56,22 @@ export class LoadQueueMachine<Id> implements Machine<LoadQueueEvent<Id>, LoadQue
     this.#limit = limit
   }
 
-  /** Until when loads can explain a failed health check. The retries of a corrupt shard and hung loads do not extend this time. */
+  /** Until when loads can explain a failed health check. Loads that throw or hang do not extend this time. */
   get busyUntilMs(): number {
-    const isLoading = [...this.#running.values()].some(({ isRetry }) => !isRetry)
-    return this.#progressAtMs + (isLoading ? STALL_MS : 0)
+    return this.#progressAtMs + (this.#isLoading ? STALL_MS : 0)
+  }
+
+  get #isLoading(): boolean {
+    return [...this.#running.values()].some(({ isRetry }) => !isRetry)
   }
 
   step(event: LoadQueueEvent<Id> & { readonly nowMs: number }): readonly LoadQueueEffect<Id>[] {
     const { nowMs } = event
-    if (event.type === 'add') this.#queued.set(event.id, event.isRetry)
+    if (event.type === 'add') {
+      const isBurstStart = !event.isRetry && !this.#isLoading && this.#queued.size === 0
+      if (isBurstStart) this.#progressAtMs = nowMs
+      this.#queued.set(event.id, event.isRetry)
+    }
     if (event.type === 'want' || (event.type === 'add' && event.isWanted))
       if (this.#queued.has(event.id)) this.#wanted.add(event.id)
     if (event.type === 'end') this.#end(event.id, event.outcome, nowMs)
@@ -75,13 +82,14 @@ export class LoadQueueMachine<Id> implements Machine<LoadQueueEvent<Id>, LoadQue
     return effects
   }
 
-  #end(id: Id, outcome: 'loaded' | 'failed' | 'dropped', nowMs: number): void {
+  #end(id: Id, outcome: 'loaded' | 'dropped', nowMs: number): void {
     const load = this.#running.get(id)
     this.#queued.delete(id)
     this.#wanted.delete(id)
     this.#running.delete(id)
-    if (outcome === 'loaded' || (outcome === 'failed' && load?.isRetry === false)) this.#progressAtMs = nowMs
-    if (outcome === 'loaded' && load !== undefined) this.#adapt(load, nowMs - load.startMs)
+    if (outcome === 'dropped') return
+    this.#progressAtMs = nowMs
+    if (load !== undefined) this.#adapt(load, nowMs - load.startMs)
   }
 
   #adapt({ isSample }: RunningLoad, durationMs: number): void {
@@ -116,7 +124,6 @@ export class LoadQueueMachine<Id> implements Machine<LoadQueueEvent<Id>, LoadQue
     this.#wanted.delete(id)
     const isSample = this.#running.size < LOAD_WINDOW || this.#samples.count === 0
     this.#running.set(id, { startMs: nowMs, isRetry, isSample })
-    if (!isRetry) this.#progressAtMs = nowMs
     return { type: 'start', id }
   }
 

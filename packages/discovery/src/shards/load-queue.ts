@@ -8,7 +8,7 @@ export interface LoadTurn {
   /** Moves the load ahead of those that no request waits for. */
   want(): void
   /** Frees the load's room. A dropped load may still end as `loaded`. */
-  end(outcome: 'loaded' | 'failed' | 'dropped'): void
+  end(outcome: 'loaded' | 'dropped'): void
 }
 
 type Start = () => void

@@ -154,7 +154,7 @@ export class ShardSlot<State> {
   }
 
   async #load(term: Term<Lease>, held: Lease, turn: LoadTurn, mark: FailureMark): Promise<void> {
-    const { zk, paths, load, unloader, onLoaded, onNewFailure } = this.#context
+    const { zk, paths, load, unloader, slowestLoadMs, onLoaded, onNewFailure } = this.#context
     const { clock } = zk.platform
     const shard = this.shard
     if (this.phase !== 'failed') this.#enter('loading')
@@ -164,7 +164,8 @@ export class ShardSlot<State> {
       const state = await load({ ...held, shard })
       // An abandoned load still waits in line for a pool, so its success is progress for the loads behind it.
       turn.end('loaded')
-      if (!watch.hasHung() || !held.signal.aborted) onLoaded(clock.nowMs() - startMs)
+      const durationMs = clock.nowMs() - startMs
+      if (!held.signal.aborted || durationMs < hangLimitMs(slowestLoadMs() ?? 0)) onLoaded(durationMs)
       return { ...term.leadership, shard, state, moveSignal: held.signal }
     })()
     // An abandoned load may still succeed, and then needs its unload too.
@@ -183,7 +184,7 @@ export class ShardSlot<State> {
       await unloaded
     } catch (error) {
       if (held.signal.aborted) return
-      turn.end('failed')
+      turn.end('dropped')
       await mark.set(error)
       if (this.phase !== 'failed') {
         warnAloud(shutdownOf(zk).settings.logger, 'a shard cannot be loaded', {
@@ -202,16 +203,15 @@ export class ShardSlot<State> {
     term: Term<Lease>,
     turn: LoadTurn,
     mark: FailureMark,
-  ): { readonly abandoned: AbortSignal; readonly hasHung: () => boolean; readonly cancel: () => void } {
+  ): { readonly abandoned: AbortSignal; readonly cancel: () => void } {
     const { zk, slowestLoadMs, onNewFailure } = this.#context
     const { clock } = zk.platform
     const abandoning = new AbortController()
-    let hasHung = false
     // The limit grows with each slower load that succeeds, so loads that wait in line for a pool do not hang.
     const checkForHang = (elapsedMs: number): void => {
       const slowestMs = slowestLoadMs()
       if (slowestMs === undefined) return
-      const limitMs = Math.max(HUNG_LOAD_MS, HUNG_LOAD_FACTOR * slowestMs)
+      const limitMs = hangLimitMs(slowestMs)
       if (elapsedMs < limitMs) {
         timer = clock.setTimer(limitMs - elapsedMs, () => checkForHang(limitMs))
         return
@@ -222,7 +222,6 @@ export class ShardSlot<State> {
       onNewFailure(
         `the load of shard ${this.shard} has not finished in ${limitMs / 1_000} s, although earlier loads took at most ${slowestMs / 1_000} s`,
       )
-      hasHung = true
       this.#enter('hung')
     }
     const onSlow = (): void => {
@@ -234,7 +233,7 @@ export class ShardSlot<State> {
     }
     // The session keeps the process alive while this timer matters.
     let timer = clock.setTimer(SLOW_LOAD_MS, onSlow, { unref: true })
-    return { abandoned: abandoning.signal, hasHung: () => hasHung, cancel: () => timer.cancel() }
+    return { abandoned: abandoning.signal, cancel: () => timer.cancel() }
   }
 
   #enter(phase: ShardSlot<State>['phase']): void {
@@ -254,4 +253,8 @@ export class ShardSlot<State> {
     this.#waiters.delete(waiter)
     timer.cancel()
   }
+}
+
+function hangLimitMs(slowestLoadMs: number): number {
+  return Math.max(HUNG_LOAD_MS, HUNG_LOAD_FACTOR * slowestLoadMs)
 }

@@ -7,7 +7,7 @@ import {
   type LoadQueueEvent,
 } from '../../src/shards/load-queue-machine.ts'
 
-function queueOf(count: number, limit?: number, isRetry = false) {
+function queueOf(count: number, limit?: number) {
   const machine = new LoadQueueMachine<number>(limit)
   const step = (nowMs: number, event: LoadQueueEvent<number> = { type: 'wake' }): number[] => {
     const ids = machine.step({ ...event, nowMs }).map(({ id }) => id)
@@ -15,7 +15,7 @@ function queueOf(count: number, limit?: number, isRetry = false) {
     return ids
   }
   const first = Array.from({ length: count }, (_, id) =>
-    step(0, { type: 'add', id, isRetry, isWanted: false }),
+    step(0, { type: 'add', id, isRetry: false, isWanted: false }),
   ).flat()
   const finish = (nowMs: number, ids: readonly number[]) =>
     ids.flatMap(id => step(nowMs, { type: 'end', id, outcome: 'loaded' }))
@@ -54,6 +54,12 @@ test('load queue - hung loads and retries do not keep a replica busy', () => {
   step(20_000, { type: 'end', id: 1, outcome: 'dropped' })
   step(21_000, { type: 'add', id: 1, isRetry: true, isWanted: false })
   expect(machine.busyUntilMs).toBe(500)
-  step(22_000, { type: 'end', id: 1, outcome: 'failed' })
+  step(22_000, { type: 'end', id: 1, outcome: 'dropped' })
   expect(machine.busyUntilMs).toBe(500)
+})
+
+test('load queue - a line of loads that all hang or throw does not keep a replica busy', () => {
+  const { machine, step } = queueOf(3, 1)
+  expect(step(15_000, { type: 'end', id: 0, outcome: 'dropped' })).toEqual([1])
+  expect(machine.busyUntilMs).toBe(STALL_MS)
 })
