@@ -1,8 +1,10 @@
 // Measures how the shards of `examples/counters` move and pause. It prints the rows of the table in docs/performance.md.
 
 import { setTimeout as sleep } from 'node:timers/promises'
+import { eventually } from '@conclave/testing'
 import { Choice, readArguments } from '../arguments.ts'
 import { cpuSecondsOfTree } from '../cpu-time.ts'
+import { pidOf } from '../support/example-site.ts'
 import type { Call, Cost } from './caller.ts'
 import { Site } from './site.ts'
 
@@ -11,11 +13,13 @@ const SHARDS = 256
 const SETTLE_MS = 15_000
 /** Ends well before the replacement of a killed replica has settled. */
 const AFTER_KILL_MS = 3_000
+/** One restart with slow loads takes half a minute. */
+const MAX_SLOW_RESTARTS = 2
 const COST_REQUESTS = 1_000
 const COST_ROUNDS = 7
 
 const { rows, restarts, kills, seconds } = readArguments('npm run bench -- shards', {
-  rows: new Choice(['cost', 'restarts', 'kill', 'cut-off', 'counts']),
+  rows: new Choice(['cost', 'restarts', 'kill', 'cut-off', 'counts', 'slow']),
   restarts: 10,
   kills: 3,
   seconds: 20,
@@ -60,17 +64,41 @@ async function measureCost(site: Site): Promise<void> {
   )
 }
 
-async function measureRestarts(site: Site): Promise<void> {
+/** Describes the requests and the loads during these restarts. */
+async function restartUnderLoad(site: Site, restarts: number): Promise<string> {
   await site.takeLoads()
   await site.ask('startLoad')
   for (let round = 0; round < restarts; round++) await site.ask('restart')
   const calls = await site.ask('stopLoad')
   await site.untilBalanced()
   const moves = (await site.takeLoads()).length / site.count / restarts
+  return `${failuresIn(calls)}; ${moves.toFixed(2)} loads per shard and restart; longest wait ${whole(longestMs(calls))} ms`
+}
+
+async function measureRestarts(site: Site): Promise<void> {
+  print(`${restarts} rolling restarts`, await restartUnderLoad(site, restarts), 'none; 1.1; 1,000 ms')
+}
+
+async function measureSlowLoads(): Promise<void> {
+  await using site = new Site(SHARDS, { isSlow: true })
+  await site.start()
+  const rounds = Math.min(restarts, MAX_SLOW_RESTARTS)
+  print(`slow loads: ${rounds} rolling restarts`, await restartUnderLoad(site, rounds), 'none; 1.1')
+  await sleep(SETTLE_MS)
+  const owners = await site.untilBalanced()
+  const victim = owners[0]!
+  const shards = [...owners.keys()].filter(shard => owners[shard] === victim)
+  await site.ask('startLoad')
+  const tookMs = await outageMs(site, shards, () => process.kill(pidOf(victim), 'SIGKILL'))
+  await eventually(async () => !(await site.ask('owners')).includes(victim))
+  await site.untilBalanced()
+  const calls = await site.ask('stopLoad')
+  // The survivor gets these shards, and later passes as many to the replacement.
+  const loads = (await site.takeLoads()).length / (2 * shards.length)
   print(
-    `${restarts} rolling restarts`,
-    `${failuresIn(calls)}; ${moves.toFixed(2)} moves per shard and restart; longest wait ${whole(longestMs(calls))} ms`,
-    'none; 1.1; 1,000 ms',
+    'slow loads: `kill -9` of a replica',
+    `${failuresIn(calls)}; ${loads.toFixed(2)} loads per moved shard; its shards serve after ${whole(tookMs)} ms`,
+    'only those in flight; 1.1',
   )
 }
 
@@ -94,9 +122,7 @@ async function measureKills(site: Site): Promise<void> {
     const shards = [...owners.keys()].filter(shard => owners[shard] === victim)
     await site.takeLoads()
     await site.ask('startLoad')
-    outages.push(
-      await outageMs(site, shards, () => process.kill(Number(/:(\d+)-/.exec(victim)![1]), 'SIGKILL')),
-    )
+    outages.push(await outageMs(site, shards, () => process.kill(pidOf(victim), 'SIGKILL')))
     await sleep(AFTER_KILL_MS)
     otherWaits.push(longestMs((await site.ask('stopLoad')).filter(({ shard }) => !shards.includes(shard))))
     otherMoves += (await site.takeLoads()).filter(shard => !shards.includes(shard)).length
@@ -158,3 +184,4 @@ if (rows.includes('counts')) {
     'at most 8 times',
   )
 }
+if (rows.includes('slow')) await measureSlowLoads()

@@ -3,7 +3,7 @@
 import { FaultProxy, eventually, seededRandom, TestProcess } from '@conclave/testing'
 import { connectCluster } from 'conclave'
 import { expect, test } from 'vitest'
-import { installCounters } from '../../bench/support/counters.ts'
+import { installExample } from '../../bench/support/examples.ts'
 import { startHubProcess } from '../../bench/support/hub-process.ts'
 import { root } from '../docs/examples.ts'
 import { seeds } from '../support/seeds.ts'
@@ -54,7 +54,7 @@ function violationsIn(history: readonly Increment[], stored: ReadonlyMap<string,
 
 async function runFaults(seed: number, faults: readonly Fault[], rewrite?: (code: string) => string) {
   const random = seededRandom(seed)
-  await using counters = await installCounters(rewrite)
+  await using counters = await installExample('counters', rewrite)
   await using hub = await startHubProcess([], root)
   await using cluster = await connectCluster({ connect: hub.connectString })
   const portOf = (url: string): string => /127\.0\.0\.1:(\d+)/.exec(url)![1]!

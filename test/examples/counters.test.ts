@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { eventually, freePort } from '@conclave/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { installCounters } from '../../bench/support/counters.ts'
+import { installExample } from '../../bench/support/examples.ts'
 import { root } from '../docs/examples.ts'
 import { Page } from '../docs/page.ts'
 
@@ -19,11 +19,14 @@ test('counters - the example has at most 60 lines, and the guide quotes it', { t
   const blocks = [...readFileSync(join(root, GUIDE), 'utf8').matchAll(/^```js\n(.*?)^```/gms)]
   expect(linesOf(APP).length).toBeLessThanOrEqual(60)
   expect(blocks).not.toEqual([])
-  expect(linesOf(APP)).toEqual(expect.arrayContaining(blocks.flatMap(([, code]) => linesOf(code!))))
+  const documents = readFileSync(join(root, 'examples/documents/app.js'), 'utf8')
+  expect(linesOf(APP + documents)).toEqual(
+    expect.arrayContaining(blocks.flatMap(([, code]) => linesOf(code!))),
+  )
 })
 
 test('counters - the commands of the guide', { tags: ['postgres', 'pg'], timeout: 300_000 }, async () => {
-  await using counters = await installCounters()
+  await using counters = await installExample('counters')
   await using page = new Page(GUIDE, { nodeModules: join(counters.folder, 'node_modules') })
   vi.stubEnv('DATABASE_URL', counters.postgres.url)
   onTestFinished(() => void vi.unstubAllEnvs())
