@@ -86,6 +86,10 @@ export const PROGRAMS = {
   traefik: { conda: ['traefik'], isForTests: true },
   vault: { conda: ['vault'], isForTests: true },
   wrk: { debian: ['wrk'] },
+  yjs: {
+    npm: ['esbuild@0.28.2', 'lib0@0.2.121', 'ws@8.23.4', 'y-websocket@3.1.0', 'yjs@13.6.33'],
+    isForTests: true,
+  },
 }
 
 export const TEST_PROGRAMS = Object.keys(PROGRAMS).filter(name => PROGRAMS[name].isForTests)
