@@ -83,7 +83,11 @@ async function measureSlowLoads(): Promise<void> {
   await using site = new Site(SHARDS, { isSlow: true })
   await site.start()
   const rounds = Math.min(restarts, MAX_SLOW_RESTARTS)
-  print(`slow loads: ${rounds} rolling restarts`, await restartUnderLoad(site, rounds), 'none; 1.1')
+  print(
+    `slow loads: ${rounds === 1 ? 'a rolling restart' : `${rounds} rolling restarts`}`,
+    await restartUnderLoad(site, rounds),
+    'none; 1.1',
+  )
   await sleep(SETTLE_MS)
   const owners = await site.untilBalanced()
   const victim = owners[0]!
