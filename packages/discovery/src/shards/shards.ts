@@ -139,7 +139,7 @@ export interface StreamingService extends ShardedService {
    * Returns the address of the owner of the key's shard, for connections that `fetchOwner` cannot carry, such as a WebSocket.
    * Waits while the shard has no owner. The shard can move at any time, so the owner must still call `asOwner`.
    *
-   * @example const { host, port, signal } = await rooms.findOwner('lobby')
+   * @example const { host, port, signal } = await cluster.service('rooms').findOwner('lobby')
    */
   findOwner(key: string, options?: FindOwnerOptions): Promise<OwnerAddress>
 }
