@@ -3,6 +3,7 @@ export {
   USAGE_EXIT_CODE,
   type AgentEvents,
   type AgentNode,
+  type ApplyOrder,
   type Conventions,
   type CopyInfo,
   type HealerDecision,

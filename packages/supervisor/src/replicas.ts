@@ -7,6 +7,7 @@ import { ReplicaProcess, type ProcessContext } from './process/replica-process.t
 import type { Coordinator, RestartResult } from './contract.ts'
 import { StatusReader } from './status-reader.ts'
 import type { StablePort, StablePortEvent } from './proxy/stable-port.ts'
+import { describePortOutage } from './machines/port-outage.ts'
 import type { RestartOrder } from './machines/release-machine.ts'
 import type { ReplicaEvent } from './machines/replica-events.ts'
 import type { ReplicaView } from './machines/replica-machine.ts'
@@ -36,6 +37,7 @@ export class Replicas {
   readonly nextBoot: NextBootCheck
   readonly #options: ReplicasOptions
   readonly #releases: SupervisorMachine['releases']
+  readonly #isReplacing: (replica: ReplicaView) => boolean
   readonly #runner: MachineRunner<SupervisorEvent, SupervisorEffect>
   readonly #processes = new Map<ReplicaView, ReplicaProcess>()
   readonly #closedSessions = new WeakSet<ReplicaView>()
@@ -80,6 +82,7 @@ export class Replicas {
     this.#options = options
     this.table = supervisor.table
     this.#releases = supervisor.releases
+    this.#isReplacing = replica => supervisor.isReplacing(replica)
     this.views = new StatusReader(supervisor, `${name ?? 'copy'}-${uuid(random).slice(0, 6)}-`)
     this.nextBoot = new NextBootCheck({
       clock,
@@ -209,7 +212,7 @@ export class Replicas {
       case 'endTurn':
         return this.#turn?.abort()
       case 'resolve':
-        return void files.resolve().then(result => this.step({ type: 'resolved', ...result }))
+        return void this.#resolve()
       case 'rollingBack':
         return logger.log('warn', 'the agent rolls back', { to: effect.to.path, reason: effect.failure })
       case 'remember':
@@ -245,7 +248,11 @@ export class Replicas {
         return void process.probe()
       case 'verdict': {
         const isProgramStopped = this.#options.isProgramStopped() || undefined
-        return process.publish({ type: 'verdict', verdict: { ...effect.verdict, isProgramStopped } })
+        const isReplaced = this.#isReplacing(replica) || undefined
+        return process.publish({
+          type: 'verdict',
+          verdict: { ...effect.verdict, isProgramStopped, isReplaced },
+        })
       }
       case 'handOver':
         return process.publish({
@@ -271,6 +278,17 @@ export class Replicas {
       case 'ended':
         return this.#onEnded(replica)
     }
+  }
+
+  async #resolve(): Promise<void> {
+    const { files, options } = this.#options
+    const { release, warnings } = await files.resolve()
+    const serving = [...this.#processes].filter(([{ isUp }]) => isUp && isCommand(options))
+    const replicas = await Promise.all(
+      serving.map(async ([replica, { family }]) => ({ replica, ports: await family!.listeningPorts() })),
+    )
+    const outage = typeof release === 'string' ? [] : describePortOutage(replicas, this.table)
+    this.step({ type: 'resolved', release, warnings: [...warnings, ...outage] })
   }
 
   async #closePort(): Promise<void> {

@@ -128,12 +128,14 @@ export class StatusReader {
   health(nowMs: number): ProgramHealth {
     const { table, history, releases, desire, restarts } = this.#supervisor
     const { failedRollback, mixed } = releases.judge(nowMs)
-    const wanted = table.wanted.map(({ place, state, problem, reports }) =>
+    const wanted = table.wanted.map(({ place, state, problem, reports, ending }) =>
       state === 'ready' && reports.awaitsCluster && table.hasServers
         ? { place, isHealthy: false, problem: NOT_CONNECTED }
-        : { place, isHealthy: state === 'ready', problem },
+        : { place, isHealthy: state === 'ready' || ending?.isFinished === true, problem },
     )
     const outage = history.judge(wanted, nowMs)
+    const waiting = table.wanted.filter(({ ending }) => ending?.isFinished).length
+    const { unreachable } = this
     return {
       desired: desire === undefined ? 0 : sizeOf(desire),
       ready: table.ready.length,
@@ -141,7 +143,18 @@ export class StatusReader {
       failures: history.failures,
       lastFailure: history.lastFailure?.slice(0, MAX_PROBLEM_CHARS),
       problem: (failedRollback ?? outage ?? mixed)?.slice(0, MAX_PROBLEM_CHARS),
+      ...(waiting > 0 && { waiting }),
+      ...(unreachable !== undefined && { unreachable }),
     }
+  }
+
+  /** See `ProgramHealth.unreachable`. One listed replica shows that the others will register too. */
+  get unreachable(): string | undefined {
+    const listening = this.#supervisor.table.wanted.filter(
+      ({ isUp, endpoint }) => isUp && endpoint !== undefined,
+    )
+    if (!listening.every(({ listensUnlisted }) => listensUnlisted)) return undefined
+    return listening[0]?.release?.conventions?.unreachableAdvice
   }
 
   /** Returns the further nodes of all running replicas, each with its replica's name. */

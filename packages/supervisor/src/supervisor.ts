@@ -8,7 +8,7 @@ import type { RestartOrder } from './machines/release-machine.ts'
 import type { Release } from './machines/release.ts'
 import type { DiskState } from './machines/status.ts'
 import { portOpener } from './port-opener.ts'
-import type { ProgramOptions } from './process/program-options.ts'
+import type { LiveOptions, ProgramOptions } from './process/program-options.ts'
 import { ReleaseFiles } from './process/release-files.ts'
 import { findListener, ReplicaPorts } from './process/replica-ports.ts'
 import { MEMORY_INTERVAL_MS, USAGE_INTERVAL_MS, UsageMeter } from './process/usage-meter.ts'
@@ -36,8 +36,10 @@ export class Supervisor {
   #plan: HostPlan | undefined
 
   constructor(options: SupervisorOptions) {
-    const { program, cluster, coordinator, platform, logger } = options
-    this.#options = options
+    const { cluster, coordinator, platform, logger } = options
+    // `configure` changes this copy, which all parts share.
+    const program = { ...options.program }
+    this.#options = { ...options, program }
     this.#usage = new UsageMeter(platform.clock)
     this.#files = new ReleaseFiles(program, cluster, logger)
     this.#replicas = new Replicas({
@@ -87,6 +89,21 @@ export class Supervisor {
   /** Says what a restart would find, and changes nothing. Returns `undefined` before the first plan. */
   inspectDisk(): DiskState | undefined {
     return this.#replicas.inspectDisk()
+  }
+
+  /** Replaces these options. Running replicas keep their checks and their freeze timeout. */
+  configure({
+    graceMs,
+    healing,
+    health,
+    leaderTrial,
+    failOpen = false,
+    overlap,
+    maxMemoryBytes,
+  }: LiveOptions): void {
+    const settings = { graceMs, healing, leaderTrial, failOpen, overlap, maxMemoryBytes }
+    Object.assign(this.#options.program, settings, { health })
+    this.#replicas.step({ type: 'configured', settings })
   }
 
   /** Says whether this host reaches the servers. While it does not, no start times out. */
@@ -177,15 +194,15 @@ export class Supervisor {
 
   async #watchUsage(): Promise<void> {
     const { signal } = this.#closing
-    const hasLimit = this.#options.program.maxMemoryBytes !== undefined
-    for (let pauseMs = MEMORY_INTERVAL_MS; ; pauseMs = hasLimit ? MEMORY_INTERVAL_MS : USAGE_INTERVAL_MS) {
+    const hasLimit = (): boolean => this.#options.program.maxMemoryBytes !== undefined
+    for (let pauseMs = MEMORY_INTERVAL_MS; ; pauseMs = hasLimit() ? MEMORY_INTERVAL_MS : USAGE_INTERVAL_MS) {
       await sleep(this.#options.platform.clock, pauseMs, signal).catch(() => {})
       if (signal.aborted) return
       const live = [...this.#replicas.processes].flatMap(([{ id, process, state }, { family }]) =>
         process?.pid === undefined || state === 'exited' ? [] : [[id, family!] as const],
       )
       const memory = await this.#usage.sample(new Map(live))
-      if (hasLimit) this.#replicas.step({ type: 'measured', memory })
+      if (hasLimit()) this.#replicas.step({ type: 'measured', memory })
       this.#options.coordinator.onChange()
     }
   }

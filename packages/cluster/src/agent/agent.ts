@@ -64,6 +64,13 @@ export async function startAgent(options: AgentOptions | CommandAgentOptions): P
   return agent
 }
 
+const supervisors = new WeakMap<Agent, Supervisor>()
+
+/** Lets `up` reach what users of an agent must not see. @internal */
+export function supervisorOf(agent: Agent): Pick<Supervisor, 'configure' | 'snapshot'> {
+  return supervisors.get(agent)!
+}
+
 /** See `startAgent`. */
 export class Agent {
   /** The name of the agent's znode. */
@@ -127,6 +134,7 @@ export class Agent {
       platform: this.#platform,
       logger: this.#logger,
     })
+    supervisors.set(this, this.#supervisor)
     this.#planner = new Planner({
       layout: this.#layout,
       agentId: this.id,
@@ -231,6 +239,7 @@ export class Agent {
       agentId: this.id,
       program: name,
       supervisor: this.#supervisor,
+      recipes: this.#options.recipes,
       logger: this.#logger,
       signal: this.#closing.signal,
       goneHosts: () => this.#planner.goneHosts,

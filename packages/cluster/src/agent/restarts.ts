@@ -1,7 +1,7 @@
 import type { ZooKeeper } from '@conclave/client'
 import { messageOf, type Logger } from '@conclave/core'
 import { Lock, RECIPE_ROOTS, SharedValue } from '@conclave/recipes'
-import type { RestartAnswer, Supervisor } from '@conclave/supervisor'
+import type { RecipeSource, RestartAnswer, Supervisor } from '@conclave/supervisor'
 import type { Inspection } from '../base/members/agent-reports.ts'
 import type { ClusterLayout } from '../base/znodes/layout.ts'
 import { isCommitted } from '../base/znodes/restart-record.ts'
@@ -13,6 +13,7 @@ export interface RestartsOptions {
   readonly agentId: string
   readonly program: string | undefined
   readonly supervisor: Supervisor
+  readonly recipes: RecipeSource | undefined
   readonly logger: Logger
   /** Aborts when the agent begins to close. */
   readonly signal: AbortSignal
@@ -31,13 +32,24 @@ export class Restarts {
   isRequested = false
   readonly #options: RestartsOptions
   #servedId: string | undefined
+  /** See `RecipeSource.onRestart`. */
+  #onOutcome: ((isCommitted: boolean) => void) | undefined
 
   constructor(options: RestartsOptions) {
     this.#options = options
   }
 
   onAnswer(answer: RestartAnswer): void {
-    if (answer.id === this.#servedId) this.answer = answer
+    if (answer.id !== this.#servedId) return
+    this.answer = answer
+    // The caller may have committed before this failure, so the outcome can still follow.
+    if (answer.problem !== undefined) this.#onOutcome?.(false)
+  }
+
+  #tellOutcome(isCommitted: boolean): void {
+    const onOutcome = this.#onOutcome
+    this.#onOutcome = undefined
+    onOutcome?.(isCommitted)
   }
 
   /** Runs until the signal aborts. */
@@ -69,6 +81,10 @@ export class Restarts {
       }
       if (id !== undefined && id !== this.#servedId && request.agentId === agentId) {
         open = this.#servedId = id
+        this.#tellOutcome(false)
+        this.#onOutcome = this.#options.recipes?.onRestart?.(
+          request.apply ? { prunes: request.apply.prunes === true } : undefined,
+        )
         // Callers up to 0.7.0 neither commit nor say whether they restart all hosts.
         supervisor.order({
           type: 'restart',
@@ -114,6 +130,8 @@ export class Restarts {
       restartId === id && phase === 'passed'
         ? await readRestartRecord({ zk, layout }, program, signal).catch(() => undefined)
         : undefined
-    supervisor.order({ type: 'outcome', id, isCommitted: record !== undefined && isCommitted(record, id) })
+    const hasPassed = record !== undefined && isCommitted(record, id)
+    supervisor.order({ type: 'outcome', id, isCommitted: hasPassed })
+    if (id === this.#servedId) this.#tellOutcome(hasPassed)
   }
 }

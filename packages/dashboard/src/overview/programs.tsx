@@ -111,6 +111,9 @@ function ProgramPicture(program: Program): JSX.Element {
             </p>
           ),
       )}
+      {program.waiting !== undefined && (
+        <p class="note">Waiting for the restart delay: {count(program.waiting, 'replica')}</p>
+      )}
       {lastFailure !== undefined && <p class="note">Last failure: {lastFailure}</p>}
       {traffic !== undefined && <TrafficCharts program={name ?? '(unnamed)'} />}
       {name !== null && (
@@ -139,6 +142,7 @@ function ProgramPicture(program: Program): JSX.Element {
           </button>
         </Target>
       )}
+      {program.unreachable !== undefined && <p class="note">Warning: {program.unreachable}</p>}
       <Failure reason={toggle.failure ?? failure} />
       {dialog}
       {isAsking && (

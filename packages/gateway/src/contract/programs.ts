@@ -64,6 +64,13 @@ export const Program = z.object({
     .describe(
       'Describes a crash loop, a lasting shortfall, mixed releases, or that all replicas are unready.',
     ),
+  waiting: Count.optional().describe(
+    'Replicas that have exited with code 0, and wait for their restart delay.',
+  ),
+  unreachable: z
+    .string()
+    .optional()
+    .describe('Says that nothing leads to the ports of the replicas, and how to change that.'),
   notReady: z
     .array(
       Copy.pick({ place: true, problem: true }).extend({

@@ -125,6 +125,7 @@ const program = only<ProgramView>(
     'ready',
     'restarts',
     'failures',
+    'waiting',
     'memoryBytes',
     'cpu',
     'traffic',

@@ -17,6 +17,10 @@ export interface Ending {
   /** The agent has stopped the replica without a fault of the replica, so its exit is no failure. */
   readonly isDismissed: boolean
   readonly frozenForMs?: number | undefined
+  /** Set if a replica with a restart delay has exited by itself. */
+  readonly restartDelayMs?: number | undefined
+  /** A replica with a restart delay has exited with code 0, which is no failure. */
+  readonly isFinished?: boolean | undefined
   /** Set once all its processes have ended. */
   readonly exit?: NodeExit | undefined
 }

@@ -30,8 +30,16 @@ export type HealerEvent =
   | { readonly type: 'reported'; readonly place: number }
   /** The process at this place is frozen, or hangs in its start. */
   | { readonly type: 'silent'; readonly place: number; readonly reason?: string | undefined }
-  /** The process at this place has ended. `usage`: it can never work as it was started. */
-  | { readonly type: 'exited'; readonly place: number; readonly how: 'died' | 'usage' }
+  /**
+   * The process at this place has ended. `usage`: it can never work as it was started. `finished`: it has done its work, so
+   * no backoff follows. The next start waits at least `delayMs`, unless the place becomes outdated.
+   */
+  | {
+      readonly type: 'exited'
+      readonly place: number
+      readonly how: 'died' | 'usage' | 'finished'
+      readonly delayMs?: number | undefined
+    }
   /** The node at this place must be replaced, for example because its code has changed. */
   | { readonly type: 'outdated'; readonly place: number }
   /** A replica that started beside this place has passed its trial, and takes the place. */
@@ -117,7 +125,7 @@ export class HealerMachine implements Machine<HealerEvent, HealerEffect> {
         })
         break
       case 'exited':
-        this.#onExit(event.place, event.how, event.nowMs, effects)
+        this.#onExit(event, event.nowMs, effects)
         break
       case 'outdated':
         this.#replace(event.place, event.nowMs, effects)
@@ -172,7 +180,11 @@ export class HealerMachine implements Machine<HealerEvent, HealerEffect> {
     effects.push(decided(index, 'stop', 'it must restart'), { type: 'stop', place: index })
   }
 
-  #onExit(index: number, how: 'died' | 'usage', nowMs: number, effects: HealerEffect[]): void {
+  #onExit(
+    { place: index, how, delayMs: minDelayMs = 0 }: Extract<HealerEvent, { type: 'exited' }>,
+    nowMs: number,
+    effects: HealerEffect[],
+  ): void {
     const place = this.#places.get(index)
     assert(place?.state === 'running' || place?.state === 'stopping', `no process runs at place ${index}`)
     if (!this.#isWanted(index)) return this.#forget(index)
@@ -182,17 +194,24 @@ export class HealerMachine implements Machine<HealerEvent, HealerEffect> {
       effects.push(decided(index, 'give-up', 'it cannot work as it was started'))
       return
     }
+    const wait = (reason: string, backoffMs?: number): void => {
+      const delayMs = Math.max(minDelayMs, backoffMs ?? 0)
+      this.#wait(index, nowMs, delayMs, reason)
+      if (delayMs > 0 || backoffMs !== undefined) effects.push({ ...decided(index, 'wait', reason), delayMs })
+    }
+    if (how === 'finished') {
+      this.#backoffs.delete(index)
+      return wait('it has finished')
+    }
     const backoff = this.#backoffs.get(index) ?? new Backoff(this.#random, this.#backoffOptions)
     const wasStable = place.reportedAtMs !== undefined && nowMs - place.reportedAtMs >= this.#stableMs
     if (wasStable || !this.#backoffs.has(index)) {
       backoff.reset()
       this.#backoffs.set(index, backoff)
-      return this.#wait(index, nowMs, 0, 'it died')
+      return wait('it died')
     }
     const reason = `it died again, restart ${backoff.attempts + 2} since it was last stable`
-    const delayMs = backoff.nextDelayMs()
-    this.#wait(index, nowMs, delayMs, reason)
-    effects.push({ ...decided(index, 'wait', reason), delayMs })
+    wait(reason, backoff.nextDelayMs())
   }
 
   #wait(index: number, nowMs: number, delayMs: number, reason: string): void {

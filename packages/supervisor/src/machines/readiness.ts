@@ -61,16 +61,16 @@ const MAX_DOUBLINGS = 4
 
 /** How long a start may take. Unless the user has set it, the limit grows, so that a slow program starts in the end. */
 export class StartTimeout {
-  readonly #fixedMs: number | undefined
+  fixedMs: number | undefined
   #slowestMs: number | undefined
   #grownMs = 0
 
   constructor(fixedMs: number | undefined) {
-    this.#fixedMs = fixedMs
+    this.fixedMs = fixedMs
   }
 
   get ms(): number {
-    return this.#fixedMs ?? Math.max(this.#usualMs, this.#grownMs)
+    return this.fixedMs ?? Math.max(this.#usualMs, this.#grownMs)
   }
 
   get #usualMs(): number {

@@ -176,6 +176,9 @@ export class Replacement {
     // A repair serves no purpose once the old replica has recovered or ended.
     if (this.#isRepair && !this.#old.isUp) return this.abort()
     if (this.#plan.cause === 'check' && this.#old.state === 'ready') return this.abort()
+    // A job passes by finishing, but the successor of a server must keep running.
+    if (next.ending?.isFinished === true)
+      return this.#listens === true ? this.#fail('it ended with exit code 0') : this.#finish()
     if (next.ending !== undefined) return this.#fail(failureOf(next, this.#plan.cause) ?? 'it was stopped')
     // A node joins before its own checks pass.
     const failure = trial.endsAtMs === undefined ? undefined : failureOf(next, this.#plan.cause)

@@ -17,6 +17,8 @@ export type ReplicaEvent =
       readonly check: CheckSettings | undefined
       /** See `Conventions.readyTimeoutMs`. */
       readonly readyTimeoutMs?: number | undefined
+      /** See `Conventions.restartDelayMs`. */
+      readonly restartDelayMs?: number | undefined
     }
   /** The process has sent `ready` over its IPC channel. */
   | { readonly type: 'signalled' }

@@ -118,6 +118,16 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
     return this.isUp && this.doubt(failOpen ? ['instance', 'check', 'node'] : ['instance']) === undefined
   }
 
+  /** Whether it listens on its port, and neither the registry nor the cluster knows of it. */
+  get listensUnlisted(): boolean {
+    return (
+      this.isUp &&
+      this.endpoint !== undefined &&
+      this.stage < Stage.announced &&
+      this.reports.instances.length === 0
+    )
+  }
+
   /** Whether a leader trial waits for its open requests. */
   get isBeingRelieved(): boolean {
     return this.#timers.has('relief')
@@ -165,6 +175,7 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
           port: event.port,
           check: event.check,
           readyTimeoutMs: event.readyTimeoutMs,
+          restartDelayMs: event.restartDelayMs,
         }
         if (event.check !== undefined) this.#health = { isHealthy: false, problem: undefined }
         if (this.ending !== undefined) return
@@ -444,8 +455,17 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
 
   #onExit(exit: NodeExit): void {
     if (this.ending === undefined && this.#hasHandedOver)
-      this.#end({ problem: undefined, isDismissed: true, exit })
-    else this.#end(endingAfter(exit, this.ending, this.reports.nodeProblem))
+      return this.#end({ problem: undefined, isDismissed: true, exit })
+    const restartDelayMs = this.ending === undefined ? this.process?.restartDelayMs : undefined
+    if (restartDelayMs !== undefined && exit.code === 0 && this.#mayFinish)
+      return this.#end({ problem: undefined, isDismissed: true, exit, restartDelayMs, isFinished: true })
+    this.#end({ ...endingAfter(exit, this.ending, this.reports.nodeProblem), restartDelayMs })
+  }
+
+  /** A job may finish before it counts as up. A server that exits before it listens has failed, whatever its exit code. */
+  get #mayFinish(): boolean {
+    const mustListen = this.#context.settings.hasStablePort || this.#context.expectedStage() >= Stage.listens
+    return this.isInstalled && (this.wasUp || !mustListen)
   }
 
   #end(ending: Ending): void {
@@ -474,7 +494,15 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
     }
     const shown = {
       verdict: process === undefined || state === 'exited' ? this.#shown.verdict : JSON.stringify(verdict),
-      view: JSON.stringify([state, problem, process?.pid, reports.member, reports.nodeIds, reports.leads]),
+      view: JSON.stringify([
+        state,
+        problem,
+        process?.pid,
+        reports.member,
+        reports.nodeIds,
+        reports.leads,
+        this.listensUnlisted,
+      ]),
     }
     // The verdict comes first, so that a replica leaves the registry before it is asked to end.
     if (shown.verdict !== this.#shown.verdict) this.#effects.unshift({ type: 'verdict', verdict })

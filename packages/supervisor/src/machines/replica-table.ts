@@ -1,7 +1,7 @@
 import { commonStage, sharedStage, Stage, StartTimeout } from './readiness.ts'
 import type { Release } from './release.ts'
 import { ReplicaMachine, type Doubt, type ReplicaView } from './replica-machine.ts'
-import type { SupervisorSettings } from './settings.ts'
+import type { LiveSettings, SupervisorSettings } from './settings.ts'
 
 /** One numbered position on a host. Its replicas follow each other. */
 export interface Place {
@@ -87,8 +87,14 @@ export class ReplicaTable {
   #sendsReady = false
 
   constructor(settings: SupervisorSettings) {
-    this.settings = settings
+    this.settings = { ...settings }
     this.startTimeout = new StartTimeout(settings.healing?.startTimeoutMs)
+  }
+
+  /** Changes the settings in place, because the running replicas share that object. */
+  configure(settings: LiveSettings): void {
+    Object.assign(this.settings, settings)
+    this.startTimeout.fixedMs = settings.healing?.startTimeoutMs
   }
 
   /** The present replica of each place that should have one. */

@@ -121,8 +121,8 @@ export class RolloutMachine implements Machine<RolloutEvent, RolloutEffect> {
       if (visited.has(place)) return true
       if (rollout.kind === 'restart') return !places.has(place)
       // A replica that is still starting proves nothing, and another must not stop beside it.
-      const { release, isUp } = table.wantedAt(place)!
-      return isUp && release === rollout.release
+      const { release, isUp, ending } = table.wantedAt(place)!
+      return (isUp || ending?.isFinished === true) && release === rollout.release
     }
     return { ...rollout, isDone, visited, successors: [], warnings: [] }
   }

@@ -20,3 +20,9 @@ export interface SupervisorSettings {
   readonly maxMemoryBytes?: number | undefined
   readonly healing?: HealerOptions | undefined
 }
+
+/** The settings that may change while replicas run. Of `healing`, only the two timeouts count. */
+export type LiveSettings = Pick<
+  SupervisorSettings,
+  'leaderTrial' | 'failOpen' | 'graceMs' | 'overlap' | 'maxMemoryBytes' | 'healing'
+>

@@ -66,6 +66,10 @@ export interface ProgramHealth {
   readonly lastFailure?: string | undefined
   /** Describes a crash loop, a lasting shortfall, mixed releases or a failed rollback. Absent during a normal deployment. */
   readonly problem?: string | undefined
+  /** How many replicas have exited with code 0, and wait for their `restart_delay`. Absent if none does. */
+  readonly waiting?: number | undefined
+  /** Says that nothing leads to the ports of the replicas, and how to change that. It is no `problem`. */
+  readonly unreachable?: string | undefined
 }
 
 /** A copy is named after one of its nodes. This is any other node of that copy, with the copy's name. @internal */

@@ -22,7 +22,7 @@ import {
   type TableView,
 } from './replica-table.ts'
 import { RolloutMachine, type RolloutEffect, type RolloutEvent } from './rollout-machine.ts'
-import type { SupervisorSettings } from './settings.ts'
+import type { LiveSettings, SupervisorSettings } from './settings.ts'
 import { TrafficMeter, type HostTraffic } from './traffic-meter.ts'
 
 export type SupervisorEvent =
@@ -32,6 +32,7 @@ export type SupervisorEvent =
    * should run on other hosts, but none of them has a ready replica yet.
    */
   | { readonly type: 'fleet'; readonly isReadyElsewhere: boolean; readonly isNeeded: boolean }
+  | { readonly type: 'configured'; readonly settings: LiveSettings }
   | { readonly type: 'connection'; readonly hasServers: boolean }
   | { readonly type: 'replica'; readonly id: number; readonly event: ReplicaEvent }
   /** The sessions of an exited replica have ended, so its successor can start. */
@@ -126,6 +127,17 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
     return earliestMs === Infinity ? undefined : earliestMs
   }
 
+  /** Whether a restart is stopping this replica, to replace it. */
+  isReplacing(replica: ReplicaView): boolean {
+    return (
+      this.#life === 'open' &&
+      replica.isInstalled &&
+      replica.ending?.isDismissed === true &&
+      includes(this.#table.filled, replica.place) &&
+      this.#releases.progress?.phase === 'replacing'
+    )
+  }
+
   step(event: SupervisorEvent & { readonly nowMs: number }): readonly SupervisorEffect[] {
     this.#effects = []
     this.#nowMs = event.nowMs
@@ -150,6 +162,8 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
         table.isReadyElsewhere = event.isReadyElsewhere
         this.#isNeeded = event.isNeeded
         return
+      case 'configured':
+        return table.configure(event.settings)
       case 'connection':
         table.hasServers = event.hasServers
         return
@@ -231,8 +245,9 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
   #release(replica: ReplicaView): void {
     const place = this.#table.placeOf(replica)
     this.#table.running.delete(replica.id)
-    if (place !== undefined)
-      this.#heal({ type: 'exited', place: replica.place, how: place.isUnusable ? 'usage' : 'died' })
+    const { isFinished, restartDelayMs: delayMs } = replica.ending!
+    const how = place?.isUnusable ? 'usage' : isFinished ? 'finished' : 'died'
+    if (place !== undefined) this.#heal({ type: 'exited', place: replica.place, how, delayMs })
     this.#effects.push({ type: 'ended', replica })
   }
 

@@ -14,8 +14,14 @@ const MAX_CONTINUATION_BYTES = 3
 /** The bytes dropped for each sink since its last line. */
 const droppedBytes = new WeakMap<Writable, number>()
 
-/** Gets whole labelled lines, with one byte in each character. @internal */
-export type OutputTap = (lines: string) => void
+/** Gets whole lines, with and without their labels. Each character is one byte. */
+export type LineTap = (labelled: string, plain: string) => void
+
+/** A `LineTap` for both streams of a replica. @internal */
+export type OutputTap = (
+  labelled: string,
+  source: { readonly plain: string; readonly isError: boolean },
+) => void
 
 /** Copies the output of a replica to a stream of the agent, in whole lines that name the replica. A slow reader slows the replica down. */
 export class LabelledOutput {
@@ -24,14 +30,16 @@ export class LabelledOutput {
   readonly #source: Readable
   readonly #sink: Writable
   readonly #label: string
-  readonly #tap: OutputTap | undefined
+  readonly #tap: LineTap | undefined
   /** The unfinished line. Latin-1 keeps the bytes of any encoding. */
   #rest = ''
   /** Set once a part of the unfinished line is written. */
   #splitAs: 'json' | 'text' | undefined
+  /** The lines of the present chunk, without labels. */
+  #plain = ''
   #isFlushing = false
 
-  constructor(source: Readable, sink: Writable, label: string, tap?: OutputTap) {
+  constructor(source: Readable, sink: Writable, label: string, tap?: LineTap) {
     this.#tap = tap
     this.#source = source
     this.#sink = sink
@@ -70,6 +78,7 @@ export class LabelledOutput {
   }
 
   #takeLine(): string {
+    this.#plain += `${this.#rest}\n`
     const output =
       this.#splitAs === undefined ? this.#labelLine(this.#rest) : this.#labelPart(this.#rest, true)
     this.#rest = ''
@@ -83,6 +92,7 @@ export class LabelledOutput {
     while (end > MAX_LINE_BYTES - MAX_CONTINUATION_BYTES && (this.#rest.charCodeAt(end) & 0xc0) === 0x80)
       end--
     const part = this.#rest.slice(0, end)
+    this.#plain += `${part}\n`
     this.#rest = this.#rest.slice(end)
     this.#splitAs ??= JSON_START.test(part) ? 'json' : 'text'
     return this.#labelPart(part, false)
@@ -108,7 +118,8 @@ export class LabelledOutput {
   }
 
   #write(output: string): void {
-    this.#tap?.(output)
+    this.#tap?.(output, this.#plain)
+    this.#plain = ''
     const sink = this.#sink
     const dropped = droppedBytes.get(sink)!
     const mustDrop = sink.writableLength > MAX_UNREAD_BYTES

@@ -12,7 +12,7 @@ import {
 import type { NodeExit } from '../machines/ending.ts'
 import { AGENT_ENVIRONMENT_VARIABLE, parseAgentMessage } from './channel-messages.ts'
 import type { Conventions } from '../machines/release.ts'
-import { LabelledOutput, type OutputTap } from './labelled-output.ts'
+import { LabelledOutput, type LineTap, type OutputTap } from './labelled-output.ts'
 
 /** How to start a replica's process. */
 export interface NodeProgram {
@@ -80,9 +80,18 @@ export class NodeProcess {
     const { child } = this.family
     const sinks = [isCommand(program) ? 'stdout' : 'stderr', 'stderr'] as const
     const tap = options.tapOutput?.(child.pid)
+    const tapOf = (isError: boolean): LineTap | undefined =>
+      tap && ((labelled, plain) => tap(labelled, { plain, isError }))
     const outputs = [child.stdout, child.stderr].flatMap((pipe, index) =>
       // A daemon that has left the family may keep the pipe open for ever.
-      pipe ? new LabelledOutput((pipe as Socket).unref(), process[sinks[index]!], options.label!, tap) : [],
+      pipe
+        ? new LabelledOutput(
+            (pipe as Socket).unref(),
+            process[sinks[index]!],
+            options.label!,
+            tapOf(index === 1),
+          )
+        : [],
     )
     child.on('message', message => {
       if (message === 'ready') options.onReady?.()
@@ -153,7 +162,12 @@ function startFamily(
           detached,
           cwd,
           env: { ...inherited, ...env },
-          stdio: ['ignore', pipe ?? 1, pipe ?? 2, ...(conventions?.hasChannel ? ['ipc' as const] : [])],
+          stdio: [
+            conventions?.hasOpenInput ? 'pipe' : 'ignore',
+            pipe ?? 1,
+            pipe ?? 2,
+            ...(conventions?.hasChannel ? ['ipc' as const] : []),
+          ],
         }),
       0,
     )

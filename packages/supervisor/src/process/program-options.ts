@@ -25,6 +25,12 @@ export type ProgramOptions = (NodeProgram | NodeCommand) & {
     ((replica: { readonly place: number; readonly pid: number | undefined }) => OutputTap) | undefined
 }
 
+/** The options that may change while replicas run. */
+export type LiveOptions = Pick<
+  ProgramOptions,
+  'graceMs' | 'healing' | 'health' | 'leaderTrial' | 'failOpen' | 'overlap' | 'maxMemoryBytes'
+>
+
 interface CheckedReplica {
   readonly place: number
   readonly port: number
@@ -45,5 +51,15 @@ export interface RecipeSource {
   read(options: {
     readonly relocate: (path: string) => string
     readonly warn: (warning: string) => void
+    /** Set if a restart will run the result. Other reads must change nothing. */
+    readonly isForRestart?: boolean
   }): Promise<Recipe>
+  /** Called when a caller's restart reaches this agent, before `read`. The result gets the outcome, and a failure before its rollback. */
+  onRestart?(apply: ApplyOrder | undefined): (isCommitted: boolean) => void
+}
+
+/** Asks the agent of an ecosystem file to apply the whole file, instead of only an app's recipe. @internal */
+export interface ApplyOrder {
+  /** Whether to end the apps that have left the file. */
+  readonly prunes: boolean
 }

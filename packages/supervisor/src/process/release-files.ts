@@ -65,7 +65,11 @@ export class ReleaseFiles {
     const warnings: string[] = []
     try {
       this.#recipe =
-        (await recipes?.read({ relocate: path => path, warn: text => warnings.push(text) })) ?? this.#recipe
+        (await recipes?.read({
+          relocate: path => path,
+          warn: text => warnings.push(text),
+          isForRestart: true,
+        })) ?? this.#recipe
     } catch (error) {
       return { release: messageOf(error), warnings }
     }

@@ -115,6 +115,7 @@ export class ReplicaProcess {
         port,
         check: this.#monitor?.settings,
         readyTimeoutMs: recipe.conventions?.readyTimeoutMs,
+        restartDelayMs: recipe.conventions?.restartDelayMs,
       })
       this.#spawned.resolve()
       return await this.#process.ended

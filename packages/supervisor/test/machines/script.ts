@@ -29,6 +29,8 @@ export class Script {
   readonly verdicts = new Map<number, AgentVerdict>()
   readonly replicas = new Map<number, ReplicaView>()
   readonly effects: SupervisorEffect[] = []
+  /** For each further replica. */
+  restartDelayMs: number | undefined
   readonly #hasCheck: boolean
   #log: string[] = []
 
@@ -209,6 +211,6 @@ export class Script {
   #spawn({ id, release }: ReplicaView): void {
     if (release === undefined) this.step({ type: 'located', id, onDisk: this.disk as Release })
     const check = this.#hasCheck ? { intervalMs: 5_000, maxFailures: 3 } : undefined
-    this.tell(id, { type: 'spawned', pid: id, port: id, check })
+    this.tell(id, { type: 'spawned', pid: id, port: id, check, restartDelayMs: this.restartDelayMs })
   }
 }

@@ -147,11 +147,13 @@ function isHealth(value: unknown): value is ProgramHealth {
     cpu = 0,
     lastFailure = '',
     problem = '',
+    waiting = 0,
+    unreachable = '',
   } = value
   return (
-    [desired, ready, restarts, failures, memoryBytes].every(isCount) &&
+    [desired, ready, restarts, failures, memoryBytes, waiting].every(isCount) &&
     Number.isFinite(cpu) &&
-    [lastFailure, problem].every(isText)
+    [lastFailure, problem, unreachable].every(isText)
   )
 }
 

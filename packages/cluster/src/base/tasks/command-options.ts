@@ -10,6 +10,7 @@ const OPTIONS = {
     onHost: true,
     onWarning: true,
     restartId: true,
+    apply: true,
     trialMs: true,
     bakeMs: true,
     onBake: true,

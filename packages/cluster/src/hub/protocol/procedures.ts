@@ -88,7 +88,10 @@ export interface Procedures {
   undrain(name: string): void
   declareDead(nodeId: string): void
   /** Yields `RestartNews` if it gets an ID. Without one, and in a hub up to 0.7.0, it yields the name of each host. */
-  restart(options: Pick<ClusterRestartOptions, 'host' | 'trialMs' | 'bakeMs'>, restartId?: string): void
+  restart(
+    options: Pick<ClusterRestartOptions, 'host' | 'trialMs' | 'bakeMs' | 'apply'>,
+    restartId?: string,
+  ): void
   /** A hub up to 0.6.0 would ignore a name in `scale` or `restart`, and act on the wrong copies. */
   'program.scale'(name: string, target: FleetTarget | null): void
   'program.restart'(name: string, ...options: Parameters<Procedures['restart']>): void

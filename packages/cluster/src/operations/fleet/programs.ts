@@ -130,12 +130,13 @@ function outageOf(
 
 function totalOf(agents: readonly ListedAgent[], min: number, drained: readonly string[]): ProgramHealth {
   const hosts = agents.map(({ host, health, copies }) => ({ ...(health ?? estimateHealth(copies)), host }))
-  const sum = (field: Exclude<keyof ProgramHealth, 'lastFailure' | 'problem'>): number =>
+  const sum = (field: Exclude<keyof ProgramHealth, 'lastFailure' | 'problem' | 'unreachable'>): number =>
     hosts.reduce((total, each) => total + (each[field] ?? 0), 0)
   const first = (field: 'lastFailure' | 'problem'): string | undefined => {
     const found = hosts.find(each => each[field] !== undefined)
     return found && `on ${found.host}, ${found[field]}`
   }
+  const unreachable = hosts.find(each => each.unreachable !== undefined)?.unreachable
   const lacksHost = min > 0 && agents.every(({ host }) => drained.includes(host))
   const whyNoHost = agents.length === 0 ? 'no agent runs it' : 'all its hosts are drained'
   return {
@@ -146,6 +147,8 @@ function totalOf(agents: readonly ListedAgent[], min: number, drained: readonly 
     ...(hosts.some(({ cpu }) => cpu !== undefined) && { memoryBytes: sum('memoryBytes'), cpu: sum('cpu') }),
     lastFailure: first('lastFailure'),
     problem: lacksHost ? whyNoHost : first('problem'),
+    ...(sum('waiting') > 0 && { waiting: sum('waiting') }),
+    ...(unreachable !== undefined && { unreachable }),
   }
 }
 

@@ -1,7 +1,7 @@
 // The caller's side of a restart. `restart-request.ts` describes the protocol.
 
 import { codeOf, orAborted, uuid } from '@conclave/core'
-import { describeComparison, findRise, type FullRestart } from '@conclave/supervisor'
+import { describeComparison, findRise, type ApplyOrder, type FullRestart } from '@conclave/supervisor'
 import { commandOptions } from '../../base/tasks/command-options.ts'
 import { ignoring } from '../../base/znodes/ignoring.ts'
 import type { ClusterZnodes } from '../../base/znodes/layout.ts'
@@ -37,6 +37,8 @@ export interface ClusterRestartOptions extends AgentRestartOptions {
   readonly onBake?: ((progress: BakeProgress) => void) | undefined
   /** A hub's client chooses the ID, so that it can look the outcome up after a lost reply. @internal */
   readonly restartId?: string | undefined
+  /** See `ApplyOrder`. @internal */
+  readonly apply?: ApplyOrder | undefined
 }
 
 const STOPPED = 'the program was stopped during its restart'
@@ -247,6 +249,7 @@ class FleetRestart {
       commits: true,
       program: this.#program ?? null,
       isCanary: this.#options.host !== undefined,
+      apply: this.#options.apply,
     }
   }
 

@@ -4,7 +4,7 @@
 // Before the first of these requests, an `InspectionRequest` asks all agents of the program what is on their disks.
 
 import { ConclaveError, isRecord, MAX_TIMER_MS, parseJson, UsageError } from '@conclave/core'
-import type { RestartAnswer } from '@conclave/supervisor'
+import type { ApplyOrder, RestartAnswer } from '@conclave/supervisor'
 import { ignoring } from '../../base/znodes/ignoring.ts'
 import type { ClusterZnodes } from '../../base/znodes/layout.ts'
 import {
@@ -46,6 +46,8 @@ export interface RestartRequest extends Pick<InspectionRequest, 'id' | 'program'
   /** The caller will commit the restart. Absent up to 0.7.0. */
   readonly commits: boolean
   readonly isCanary: boolean
+  /** Agents up to 0.8.0 ignore this, and warn of each edit that needs a new agent. */
+  readonly apply?: ApplyOrder | undefined
 }
 
 /** Throws `UsageError`. */

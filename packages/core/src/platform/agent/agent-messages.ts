@@ -136,6 +136,8 @@ export interface AgentVerdict {
   readonly isCrowded: boolean
   /** An operator has stopped the program on all hosts, so its absence is no problem. */
   readonly isProgramStopped?: true | undefined
+  /** A restart is stopping the replica, to replace it. */
+  readonly isReplaced?: true | undefined
   /** Absent if the agent runs no check. */
   readonly checkIntervalMs?: number | undefined
 }

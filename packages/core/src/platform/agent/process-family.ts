@@ -3,6 +3,7 @@ import { randomUUID } from 'node:crypto'
 import { sleep } from '../../clock.ts'
 import { nodeClock } from '../node-clock.ts'
 import { AGENT_LINK_VARIABLE } from './agent-link.ts'
+import { listeningPortsOf } from './listening-ports.ts'
 import { readsFromPeer } from './pipelines.ts'
 import { processGroups, signalProcess } from './process-groups.ts'
 import { canListProcesses, listProcesses, readOrEmpty, readStat, type Stat } from './process-list.ts'
@@ -134,6 +135,11 @@ export class ProcessFamily {
   watchForStops(): () => boolean {
     const pids = this.#canSearch ? this.#members().map(({ pid }) => String(pid)) : []
     return () => pids.some(pid => readStat(pid)?.state === 'T')
+  }
+
+  /** Resolves with the TCP ports on which the processes listen. It is empty if the system cannot tell. */
+  listeningPorts(): Promise<readonly number[]> {
+    return listeningPortsOf(this.#members().map(({ pid }) => pid))
   }
 
   /** Kills all processes. Resolves with `false` if one of them survives. */
