@@ -59,7 +59,7 @@ test('operate - the daily commands, and edits of the file', { tags: ['ci'] }, as
 
   write({ 'shop/ecosystem.config.js': apps('two', { instances: 4 }) })
   expect((await ok('restart --name web --trial 0')).stderr).toContain(
-    'the changed instances of web needs a new agent',
+    "the changed instances of web needs 'conclave restart ecosystem.config.js'",
   )
   for (const [files, cause] of [
     [
@@ -360,7 +360,7 @@ test(
         code: 1,
         stderr: expect.stringContaining('use --name'),
       })
-    expect((await a.run('restart all', 'shop', operator)).stderr).toContain('name the program to restart')
+    expect((await a.run('restart', 'shop', operator)).stderr).toContain('name the program to restart')
     expect((await a.run('stop wroker', 'shop', operator)).stderr).toContain('the named programs are: worker')
     const pids = await Promise.all(
       [a, b].map(async home => Number(/working (\d+)/.exec((await home.ok('logs')).stdout)![1])),
@@ -388,7 +388,7 @@ test.each([
   ['restart --name web --update-env', 'always rereads'],
   ['up ecosystem.js', 'must end in .config.js'],
   ['start app.js', '-- node app.js'],
-  ['restart ecosystem.config.js', 'rereads the ecosystem file'],
+  ['restart --name web --prune', 'need an ecosystem file'],
   ['up ecosystem.config.js -n 2', 'set instances for an app'],
   ['up ecosystem.config.js --listen 3000', 'set conclave.listen for an app'],
   ['up --env production -- node app.js', 'need an ecosystem file'],

@@ -79,3 +79,21 @@ export function openHome(files: Record<string, string> = {}, variables: Record<s
     },
   }
 }
+
+/** Sends one request after the other until `work` has finished, and returns those that have failed. */
+export async function underLoad(port: number, work: () => Promise<void>): Promise<readonly string[]> {
+  const failed: string[] = []
+  const done = new AbortController()
+  const request = async (): Promise<true | undefined> => {
+    const response = await fetch(`http://127.0.0.1:${port}`).catch(String)
+    if (typeof response === 'string' || !response.ok)
+      failed.push(typeof response === 'string' ? response : response.statusText)
+    if (typeof response !== 'string') await response.arrayBuffer()
+    return done.signal.aborted || undefined
+  }
+  await Promise.all([
+    eventually(request, { everyMs: 20, timeoutMs: 600_000 }),
+    work().finally(() => done.abort()),
+  ])
+  return failed
+}

@@ -315,8 +315,8 @@ export function locateModule(url: URL, folder: WorkingFolder): URL {
 }
 
 /** Throws `UsageError` at once for a wrong check. */
-async function healthOfCopies(
-  { checks = [], checkIntervalMs }: LocalClusterOptions,
+export async function healthOfCopies(
+  { checks = [], checkIntervalMs }: Pick<LocalClusterOptions, 'checks' | 'checkIntervalMs'>,
   folder: WorkingFolder,
 ): Promise<CommandAgentOptions['health']> {
   if (checks.length === 0) return undefined

@@ -17,6 +17,8 @@ export interface AgentEntry {
   readonly programs: readonly string[]
   /** The value of `--name` beside an ecosystem file. */
   readonly alias?: string | undefined
+  /** Its ecosystem file, with its links unresolved. Absent up to 0.8.0. */
+  readonly file?: string | undefined
   /** The folder in which `up` runs, and then those of its file and its apps. Their links are unresolved. */
   readonly folders: readonly string[]
   /** The real paths of these folders at its start. */
@@ -66,7 +68,7 @@ export function describeEntry({ programs, folders, process: { pid } }: AgentEntr
   return `${programs.join(', ') || 'an unnamed program'} in ${folders[0]} (pid ${pid})`
 }
 
-function isEntry(value: unknown): value is AgentEntry {
+export function isEntry(value: unknown): value is AgentEntry {
   if (!isRecord(value) || value['format'] !== 1 || !isRecord(value['process'])) return false
   const { programs, folders, firstFolders, servers, cluster, control } = value
   const isTexts = (list: unknown): boolean =>
@@ -82,7 +84,7 @@ function remove(path: string): void {
 }
 
 /** A missing or read-only home folder must not stop a command. */
-function attempt<Value>(work: () => Value, otherwise: Value): Value {
+export function attempt<Value>(work: () => Value, otherwise: Value): Value {
   try {
     return work()
   } catch {

@@ -1,16 +1,18 @@
-// The commands' side of an agent's control port. Each connection carries one request.
+// The commands' side of an agent's control port. Each connection carries one request, except for a `FileSession`.
 
 import { ConclaveError, connectSealed, nodeClock } from '@conclave/core'
 import { describeEntry, type AgentEntry } from './agent-entries.ts'
 
 /** An agent answers at once, unless it is frozen or the machine is overloaded. */
-const ANSWER_TIMEOUT_MS = 10_000
+export const ANSWER_TIMEOUT_MS = 10_000
 
 export type ControlRequest =
   | { readonly type: 'hello' }
   /** The agent answers once it has the names of its programs for itself. */
   | { readonly type: 'claimed' }
   | { readonly type: 'down' }
+  /** Opens a `FileSession`. */
+  | { readonly type: 'file' }
   | {
       readonly type: 'logs'
       readonly name: string | undefined
@@ -41,14 +43,7 @@ export function ask(
     if (peer === undefined) return resolve(false)
     const end = (): void => void peer.socket.destroy()
     const timer = nodeClock.setTimer(ANSWER_TIMEOUT_MS, () => {
-      reject(
-        new ConclaveError(
-          `the agent of ${describeEntry(entry)} does not answer; if it stays frozen, kill it, which also ends its replicas`,
-          {
-            code: 'AGENT_UNREACHABLE',
-          },
-        ),
-      )
+      reject(unanswered(entry))
       end()
     })
     signal?.addEventListener('abort', end)
@@ -59,6 +54,13 @@ export function ask(
     })
     peer.send(request)
   })
+}
+
+export function unanswered(entry: AgentEntry): ConclaveError {
+  return new ConclaveError(
+    `the agent of ${describeEntry(entry)} does not answer; if it stays frozen, kill it, which also ends its replicas`,
+    { code: 'AGENT_UNREACHABLE' },
+  )
 }
 
 /** Drops the entries whose port belongs to no agent any more. A frozen agent stays. */

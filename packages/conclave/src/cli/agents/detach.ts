@@ -9,7 +9,7 @@ import { hideWindows } from '../../api/windows/windows-groups.ts'
 import { Exit, ExitCode } from '../exit.ts'
 import { environmentWithoutFiles } from '../input/env-file.ts'
 import { interrupt, interruptSignal } from '../interrupt.ts'
-import { onSay, say, sayAt } from '../terminal/output.ts'
+import { onSay, say, sayAt, warn } from '../terminal/output.ts'
 import { openLog, rotateLog, tailOf } from './agent-log.ts'
 import { FAILURE_LINES } from './local-presence.ts'
 
@@ -20,6 +20,7 @@ const MAX_TAIL_BYTES = 64 * 1024
 type Report =
   | { readonly type: 'said'; readonly level: LogLevel; readonly line: string }
   | { readonly type: 'output'; readonly text: string }
+  | { readonly type: 'lastWarning'; readonly sentence: string }
   | { readonly type: 'decided'; readonly isReady: boolean }
 
 /** Starts this command in the background. Resolves when its replicas are ready, and otherwise throws `Exit`. */
@@ -38,12 +39,14 @@ export async function detach(name: string, folder: string): Promise<void> {
   closeSync(file)
   signal.addEventListener('abort', () => void (child.connected && child.send('interrupt', () => {})))
   const said = new Set<string>()
+  const lastWarnings: string[] = []
   let hasOutput = false
   const outcome = await new Promise<boolean | { readonly exitCode: number | null }>((resolve, reject) => {
     child.on('error', reject).on('close', exitCode => resolve({ exitCode }))
     child.on('message', message => {
       const report = message as Report
       if (report.type === 'decided') return resolve(report.isReady)
+      if (report.type === 'lastWarning') return void lastWarnings.push(report.sentence)
       if (report.type === 'said') {
         said.add(report.line)
         return sayAt(report.level, report.line)
@@ -64,6 +67,7 @@ export async function detach(name: string, folder: string): Promise<void> {
     sayAt('error', 'conclave: the agent was ended during its start')
   else if (outcome.exitCode === null)
     sayAt('error', `conclave: the agent was killed during its start; its log is ${path}`)
+  lastWarnings.forEach(warn)
   if (outcome !== true) throw new Exit((outcome !== false && outcome.exitCode) || ExitCode.failure)
 }
 
@@ -104,6 +108,11 @@ export class Caller {
   /** `text` has one byte in each character. Without this call, the command shows the end of the log after a failure. */
   showOutput(text: string): void {
     this.#send({ type: 'output', text })
+  }
+
+  /** The command prints this after all its other lines. */
+  warnLast(sentence: string): void {
+    this.#send({ type: 'lastWarning', sentence })
   }
 
   /** Lets the command end. The agent keeps running. */

@@ -71,19 +71,26 @@ export async function findAgents(
 ): Promise<readonly AgentEntry[]> {
   const { name } = values
   const cwd = process.cwd()
-  const { connect } = connectionOf(values)
-  const servers = connect && serversNameOf(connect)
-  const entries = await verified(
-    inCluster(readEntries(), command).filter(
-      entry => runs(entry, name) && areSameServers(entry.servers, servers ?? entry.servers),
-    ),
-  )
+  const entries = await verified(candidatesOf(readEntries(), values, command))
   const own = agentsOfFolder(entries, cwd, needsFolderOrName)
   if (own.length > 0 || (needsFolderOrName && name === undefined)) return own
-  const found = servers === undefined ? matchAgents(entries, name, cwd) : entries
+  const found = connectionOf(values).connect === undefined ? matchAgents(entries, name, cwd) : entries
   if (found.some(entry => !isSameCluster(entry, found[0]!))) throw ambiguous(found)
   for (const entry of found) say(`Using the agent of ${describeEntry(entry)}.`)
   return found
+}
+
+/** Keeps the entries that fit the command's name, servers and cluster. */
+export function candidatesOf<Entry extends AgentEntry>(
+  entries: readonly Entry[],
+  values: AgentValues,
+  command: Command,
+): readonly Entry[] {
+  const { connect } = connectionOf(values)
+  const servers = connect && serversNameOf(connect)
+  return inCluster(entries, command).filter(
+    entry => runs(entry, values.name) && areSameServers(entry.servers, servers ?? entry.servers),
+  )
 }
 
 /** Says that no agent matches, and which agents this user has on this host. */
@@ -130,7 +137,7 @@ function realHome(): string | undefined {
   }
 }
 
-function inCluster(entries: readonly AgentEntry[], command: Command): readonly AgentEntry[] {
+function inCluster<Entry extends AgentEntry>(entries: readonly Entry[], command: Command): readonly Entry[] {
   const giver = [command, command.parent!].find(each => each.getOptionValueSource('cluster') === 'cli')
   return entries.filter(({ cluster }) => giver === undefined || cluster === giver.getOptionValue('cluster'))
 }

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { hostname } from 'node:os'
-import type { Agent, AgentSettings } from '@conclave/cluster'
+import { isDeepStrictEqual } from 'node:util'
 import {
   ConclaveError,
   deferred,
@@ -17,8 +17,12 @@ import { interrupt, interruptSignal } from '../interrupt.ts'
 import { warn } from '../terminal/output.ts'
 import { describeEntry, readEntries, writeEntry, type AgentEntry } from './agent-entries.ts'
 import { ask, type ControlAnswer, type ControlRequest } from './control-client.ts'
+import { serveFileSession, type FileService } from './file-session.ts'
+import { LogWriter } from './log-writer.ts'
 import { rivalsOf } from './match-agents.ts'
-import { OutputMemory } from './output-memory.ts'
+import type { OutputMemory } from './output-memory.ts'
+import { ProgramOutput } from './program-output.ts'
+import { deleteOldLogs, registerSavedLogs } from './saved-logs.ts'
 import { serversNameOf } from './servers-name.ts'
 
 export const FAILURE_LINES = 20
@@ -27,7 +31,7 @@ const MAX_UNREAD_BYTES = 4 * 1024 * 1024
 
 export interface PresenceOptions extends Pick<
   AgentEntry,
-  'programs' | 'alias' | 'folders' | 'cluster' | 'clientConfig' | 'log'
+  'programs' | 'alias' | 'file' | 'folders' | 'cluster' | 'clientConfig' | 'log'
 > {
   readonly connect: string
   /** Whether another agent with one of these names is an error. Otherwise it gets a warning. */
@@ -38,15 +42,23 @@ export interface PresenceOptions extends Pick<
 
 /** What other commands see of a running `up`: its entry, its control port, and the recent output of its replicas. */
 export class LocalPresence implements AsyncDisposable {
+  /** Set once the apps of an ecosystem file have started. */
+  openFileService: ((closed: AbortSignal) => FileService) | undefined
   readonly #options: PresenceOptions
-  readonly #outputs: ReadonlyMap<string, OutputMemory>
+  readonly #outputs = new Map<string, ProgramOutput>()
+  readonly #writer = new LogWriter(warn)
+  /** The handlers of the connections that have opened a `FileSession`. */
+  readonly #sessions = new WeakMap<SealedPeer, (message: unknown) => void>()
   readonly #claimed = deferred()
   #port: SealedPort | undefined
+  #entry: AgentEntry | undefined
+  #hasClaimed = false
   #removeEntry = (): void => {}
+  readonly #onExit = (): void => this.#removeEntry()
 
   private constructor(options: PresenceOptions) {
     this.#options = options
-    this.#outputs = new Map(options.programs.map(name => [name, new OutputMemory(name)]))
+    for (const name of options.programs) this.outputOf(name)
   }
 
   /** Rejects with the code `AGENT_RUNS` if this host already runs one of the programs, and `isExclusive` is set. */
@@ -61,40 +73,67 @@ export class LocalPresence implements AsyncDisposable {
     return presence
   }
 
-  /** The option for the agent of a program. */
-  tapOf(name: string | undefined): AgentSettings['tapOutput'] {
-    const memory = this.#outputs.get(name ?? '')
-    if (memory === undefined) return undefined
-    return ({ place, pid }) => {
-      const keep = memory.onStart(place, pid, nodeClock.wallMs())
-      return text => {
-        keep(text)
-        this.#options.onOutput?.(text.length)
-      }
-    }
-  }
-
-  /** Notes the crashes of a program's replicas. */
-  watch(name: string | undefined, agent: Agent): void {
-    const memory = this.#outputs.get(name ?? '')
-    agent.on('exited', ({ place, pid, problem }) => memory?.onExit(place, pid, problem, nodeClock.wallMs()))
+  /** Returns `undefined` for the unnamed program, whose replicas inherit the agent's output. */
+  outputOf(name: string): ProgramOutput
+  outputOf(name: string | undefined): ProgramOutput | undefined
+  outputOf(name: string | undefined): ProgramOutput | undefined {
+    if (name === undefined) return undefined
+    const { log, onOutput } = this.#options
+    if (!this.#outputs.has(name))
+      this.#outputs.set(name, new ProgramOutput(name, { writer: this.#writer, log, onOutput }))
+    return this.#outputs.get(name)
   }
 
   /** See `OutputMemory.failure`. */
   failureOf(name: string | undefined, sinceMs: number = 0): string {
-    return this.#outputs.get(name ?? '')?.failure(sinceMs, FAILURE_LINES) ?? ''
+    return this.#outputs.get(name ?? '')?.memory.failure(sinceMs, FAILURE_LINES) ?? ''
+  }
+
+  /** Call this after an app has started or ended. */
+  update(changes: Pick<AgentEntry, 'programs' | 'folders'>): void {
+    const { programs, folders } = this.#entry!
+    if (isDeepStrictEqual(changes, { programs, folders })) return
+    for (const name of programs) if (!changes.programs.includes(name)) this.#outputs.delete(name)
+    this.#write({ ...this.#entry!, ...changes })
+  }
+
+  /** Says which other agent of this host runs a program of this name for the same cluster. */
+  describeRival(name: string): string | undefined {
+    const [found] = rivalsOf({ ...this.#entry!, programs: [name] }, readEntries())
+    return found && `it already runs on this host, under the agent of ${describeEntry(found.rival)}`
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    await this.#writer.flush()
     this.#removeEntry()
-    process.off('exit', this.#removeEntry)
+    process.off('exit', this.#onExit)
     await this.#port?.close(0)
+  }
+
+  #write(entry: AgentEntry): void {
+    this.#entry = entry
+    try {
+      this.#removeEntry = writeEntry(entry)
+    } catch (error) {
+      if (this.#options.isExclusive)
+        warn(`'conclave logs' and 'conclave down' will not find this agent: ${messageOf(error)}`)
+    }
+    if (this.#hasClaimed) this.#registerLogs()
+  }
+
+  #registerLogs(): void {
+    const { log } = this.#options
+    if (log !== undefined) registerSavedLogs(this.#entry!, log)
   }
 
   async #claim(): Promise<void> {
     const { connect, isExclusive, onOutput: _, ...described } = this.#options
     this.#port = await listenSealed({
-      onMessage: (request, peer) => this.#serve(request as ControlRequest, peer),
+      onMessage: (message, peer) => {
+        const session = this.#sessions.get(peer)
+        if (session === undefined) this.#serve(message as ControlRequest, peer)
+        else session(message)
+      },
       onClose: () => {},
     })
     const entry: AgentEntry = {
@@ -108,13 +147,8 @@ export class LocalPresence implements AsyncDisposable {
       control: this.#port.address,
       isService: process.env['SYSTEMD_EXEC_PID'] === String(process.pid),
     }
-    try {
-      this.#removeEntry = writeEntry(entry)
-      process.once('exit', this.#removeEntry)
-    } catch (error) {
-      if (isExclusive)
-        warn(`'conclave logs' and 'conclave down' will not find this agent: ${messageOf(error)}`)
-    }
+    this.#write(entry)
+    process.once('exit', this.#onExit)
     for (const { rival, name } of rivalsOf(entry, readEntries())) {
       // If two agents start together and see each other, the older waits for the younger to give way.
       const request = { type: rival.id < entry.id ? 'hello' : 'claimed' } as const
@@ -130,7 +164,10 @@ export class LocalPresence implements AsyncDisposable {
         )
       warn(`${fact}; this agent runs further replicas`)
     }
+    this.#hasClaimed = true
     this.#claimed.resolve()
+    this.#registerLogs()
+    if (entry.log !== undefined) deleteOldLogs()
   }
 
   #serve(request: ControlRequest, peer: SealedPeer): void {
@@ -145,10 +182,12 @@ export class LocalPresence implements AsyncDisposable {
       case 'down':
         finish()
         return interrupt()
+      case 'file':
+        return void this.#sessions.set(peer, serveFileSession(peer, this.openFileService))
       case 'failure':
         return finish(this.failureOf(request.name, request.sinceMs))
       case 'logs': {
-        const memories = [...this.#outputs].flatMap(([name, memory]) =>
+        const memories = [...this.#outputs].flatMap(([name, { memory }]) =>
           (request.name ?? name) === name ? memory : [],
         )
         const recent = memories.map(memory => memory.recent(request.lines)).join('')

@@ -47,8 +47,13 @@ export class OutputMemory {
     return text => this.#add(place, run, text)
   }
 
-  /** With a `problem`, the replica's last output becomes the last crash of its place. */
-  onExit(index: number, pid: number | undefined, problem: string | undefined, nowMs: number): void {
+  /** With a `problem`, the replica's last output becomes the last crash of its place, and is returned. */
+  onExit(
+    index: number,
+    pid: number | undefined,
+    problem: string | undefined,
+    nowMs: number,
+  ): string | undefined {
     const place = this.#placeAt(index)
     const run = [...place.running].find(each => each.pid === pid) ?? {
       pid,
@@ -57,12 +62,13 @@ export class OutputMemory {
     }
     place.running.delete(run)
     Object.assign(run, { hasEnded: true, problem })
-    if (problem === undefined) return
+    if (problem === undefined) return undefined
     const note = `conclave | ${this.#name}.${index} has failed at ${new Date(nowMs).toJSON()}: ${problem}\n`
     this.#add(place, run, Buffer.from(note).toString('latin1'))
     const crash = place.chunks.filter(chunk => chunk.run === run)
     trim(crash, sizeOf(crash), MAX_CRASH_BYTES)
     place.crash = crash
+    return crash.map(({ text }) => text).join('')
   }
 
   /** Returns the last lines of all replicas, and before them the last lines of the latest crash. */

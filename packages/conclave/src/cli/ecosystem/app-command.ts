@@ -1,7 +1,7 @@
 // Turns `script`, `interpreter` and their arguments into a command, as pm2 would run them.
 
 import { closeSync, existsSync, openSync, readSync, statSync } from 'node:fs'
-import { basename, delimiter, extname, join, resolve } from 'node:path'
+import { delimiter, extname, join, resolve } from 'node:path'
 import { expandHome } from '@conclave/core'
 import type { Fields } from './app-fields.ts'
 
@@ -17,6 +17,9 @@ const INTERPRETERS: Readonly<Record<string, readonly string[]>> = {
   '.ts': ['bun', 'node'],
   '.tsx': ['bun'],
 }
+/** A package manager's command, or the script behind that command. A file such as `npm-stats.js` is an ordinary app. */
+const LAUNCHER =
+  /[\\/]((npm|npx|yarn|yarnpkg|pnpm|pnpx)(\.(cmd|exe|ps1))?|(bin|corepack[\\/]dist)[\\/](npm|npx|yarn|pnpm)(-cli)?\.c?js|releases[\\/]yarn-[^\\/]+)$/i
 const IS_WINDOWS = process.platform === 'win32'
 
 export interface AppCommand {
@@ -65,10 +68,21 @@ export function commandOf(fields: Fields, script: string, { cwd, searchPath, nam
         ? nameOf(resolve(cwd, name))
         : name
   const lacksInterpreter = name !== undefined && name !== 'node' && find(name) === undefined
+  if (
+    /\.tsx?$/i.test(path) &&
+    name === 'node' &&
+    interpreterArgs.length === 0 &&
+    !Reflect.get(process.features, 'typescript')
+  )
+    fields.warn(
+      "pm2 loads TypeScript by itself; this Node.js may need node_args: '--import tsx' or '-r ts-node/register'",
+    )
+  if (given !== undefined && given !== 'node' && String(fields.peek('exec_mode')).startsWith('cluster'))
+    fields.warn('its interpreter runs the script, although pm2 uses its own Node.js in cluster mode')
   return {
     words: [...(interpreter === undefined ? [] : [interpreter, ...interpreterArgs]), nameOf(path), ...args],
     isJavaScript: /(node|nodejs|bun)(\.exe)?$/i.test(name ?? ''),
-    isLauncher: /^(npm|npx|yarn|pnpm)\b/.test(basename(path)),
+    isLauncher: LAUNCHER.test(path),
     obstacle: !existsSync(cwd)
       ? `its cwd ${cwd} does not exist`
       : !existsSync(path)

@@ -1,7 +1,10 @@
 // Decides what becomes of each app's `PORT`. pm2's cluster mode shares one socket among the replicas. Here, a stable port does that.
 
+import { join } from 'node:path'
 import type { Conventions } from '@conclave/cluster'
 import { isLoopback, UsageError } from '@conclave/core'
+import { readTextFile } from '../../api/text-file.ts'
+import { parseVariables } from '../input/env-syntax.ts'
 import type { App } from './app.ts'
 
 export interface PortPlan {
@@ -10,12 +13,14 @@ export interface PortPlan {
   readonly warnings: readonly string[]
   /** What to try if the app does not start. */
   readonly advice?: string | undefined
+  /** See `Conventions.unreachableAdvice`. */
+  readonly unreachableAdvice?: string | undefined
 }
 
 /** `others` are the other apps of the file. Throws `UsageError`. */
 export function portPlanOf(app: App, others: readonly App[], file: string): PortPlan {
   const { name, settings, isCluster, conventions } = app
-  const number = /^\d{1,5}$/.test(app.port ?? '') && Number(app.port) <= 65_535 ? Number(app.port) : 0
+  const number = portNumberOf(app.port)
   const sharers = others.filter(other => other.port === app.port)
   const isServedByOther = others.some(other => other.settings.listen?.port === number)
   const isSocketShared =
@@ -47,13 +52,35 @@ export function portPlanOf(app: App, others: readonly App[], file: string): Port
   if (settings.port !== undefined) return { port: 'assigned', settings, warnings: [] }
   if (isSocketShared && settings.nodes > 1 && number === 0) {
     const warning = `${name} has ${settings.nodes} instances but no port number in PORT, so each replica gets a free PORT; a PORT in its own .env then has no effect, and a hard-coded port will collide; if it serves HTTP, set PORT in its env`
-    return { port: 'assigned', settings, warnings: [warning] }
+    return { port: 'assigned', settings, warnings: [warning], unreachableAdvice: describeUnreachable(app) }
   }
   const isOwn =
     sharers.length === 0 &&
     !isServedByOther &&
     (settings.nodes === 1 || conventions.incrementedVariable === 'PORT')
   return { port: isOwn ? 'own' : 'shared', settings: { overlap: false, ...settings }, warnings: [] }
+}
+
+/** Returns 0 for anything but a port number. */
+function portNumberOf(text: string = ''): number {
+  return /^\d{1,5}$/.test(text) && Number(text) <= 65_535 ? Number(text) : 0
+}
+
+/** Only the app knows its port, so a number from its `.env` is advice, and never a setting. */
+function describeUnreachable({ name, folder }: App): string {
+  const fact = `nothing reaches the replicas of ${name}, because each listens on a free PORT`
+  const port = portInDotenv(folder)
+  return port === 0
+    ? `${fact}; add conclave: { listen: PORT_NUMBER } to the app, with the port that its clients use`
+    : `${fact}; add conclave: { listen: ${port} } to the app, to serve the PORT of its .env`
+}
+
+function portInDotenv(folder: string): number {
+  try {
+    return portNumberOf(parseVariables(readTextFile(join(folder, '.env'))).get('PORT'))
+  } catch {
+    return 0
+  }
 }
 
 function isInArguments({ command }: App, port: number): boolean {

@@ -7,12 +7,17 @@ import { definedOf, expandHome, isRecord, parseWholeNumber } from '@conclave/cor
 import type { Option } from 'commander'
 import type { ProgramValues } from '../input/program-values.ts'
 import { OPERATOR_VARIABLES } from '../input/operator-variables.ts'
+import type { LogSettings } from '../agents/log-settings.ts'
 import { commandOf, type AppCommand } from './app-command.ts'
 import { Fields } from './app-fields.ts'
+import { logSettingsOf } from './app-logs.ts'
+import { watchSettingsOf, type WatchSettings } from './app-watch.ts'
 import { ownSettingsOf } from './own-settings.ts'
 
 const DEFAULT_READY_TIMEOUT_MS = 3_000
 const DEFAULT_START_TIMEOUT_MS = 30_000
+/** pm2 takes a `kill_timeout` of 0 for its default. */
+const PM2_KILL_TIMEOUT_MS = 1_600
 const MAX_INSTANCES = 10_000
 
 /** Ignoring these would change what runs. Each has its aliases, and what to do instead. */
@@ -37,11 +42,12 @@ export interface App {
   readonly port: string | undefined
   readonly isCluster: boolean
   readonly conventions: Omit<Conventions, 'port'>
-  /** The agent takes these only at its start. */
-  readonly settings: Partial<ProgramValues> & {
-    readonly nodes: number
-    readonly watch?: readonly string[] | undefined
-  }
+  /** These belong to the agent instead of a release, so only `restart FILE` changes them. */
+  readonly settings: Partial<ProgramValues> &
+    WatchSettings & {
+      readonly nodes: number
+      readonly logs?: LogSettings | undefined
+    }
   readonly hasEnvironment: boolean
   readonly ignoredKeys: readonly string[]
   readonly warnings: readonly string[]
@@ -57,6 +63,8 @@ export interface FileContext {
   readonly environment: string | undefined
   /** These override the agent's variables, and the app's override these. */
   readonly variables: Readonly<Record<string, string | undefined>>
+  /** The variables of this environment under the key `deploy`. They are part of `variables`. */
+  readonly deployVariables: Readonly<Record<string, string>>
   readonly flags: readonly Option[]
 }
 
@@ -114,32 +122,42 @@ export function appOf(
   const hasChannel = command.isJavaScript
   const [waitsForReady, listenTimeoutMs] = [
     fields.flag('wait_ready') === true,
-    fields.milliseconds('listen_timeout'),
+    fields.milliseconds('listen_timeout') || undefined,
   ]
   const canSendReady = hasChannel && !command.isLauncher
   const memoryBytes = fields.memoryBytes('max_memory_restart')
   const canLimitMemory = process.platform !== 'win32'
+  const isCluster = mode === undefined ? impliesCluster : mode === 'cluster'
+  const killTimeoutMs = fields.milliseconds('kill_timeout')
+  const stopsByMessage = fields.flag('shutdown_with_message') === true
+  if (stopsByMessage && !canSendReady)
+    fields.warn("it gets SIGINT instead of the message 'shutdown', because Node.js does not run it directly")
+  warnOfDeployVariables(fields, variables, context)
   return {
     name,
     folder: context.nameOf(cwd),
     command,
     variables,
     port: valueOf('PORT') || undefined,
-    isCluster: mode === undefined ? impliesCluster : mode === 'cluster',
+    isCluster,
     conventions: {
       instanceVariable: fields.text('instance_var') ?? 'NODE_APP_INSTANCE',
       incrementedVariable: fields.text('increment_var'),
       hasChannel,
       readyTimeoutMs:
         waitsForReady && canSendReady ? (listenTimeoutMs ?? DEFAULT_READY_TIMEOUT_MS) : undefined,
-      stopsByMessage: fields.flag('shutdown_with_message') === true && canSendReady,
+      stopsByMessage: stopsByMessage && canSendReady,
+      // Tools in watch mode exit at the end of their input, and pm2's fork mode never ends it.
+      hasOpenInput: !isCluster,
+      restartDelayMs: fields.leniently(() => fields.milliseconds('restart_delay')) || undefined,
     },
     settings: {
       nodes: instances ?? 1,
       ...definedOf({
-        watch: watchedPathsOf(fields),
+        ...watchSettingsOf(fields),
+        logs: logSettingsOf(fields, { cwd, nameOf: context.nameOf }),
         maxMemory: canLimitMemory ? memoryBytes && memoryBytes / 2 ** 20 : undefined,
-        drainTimeout: fields.milliseconds('kill_timeout'),
+        drainTimeout: killTimeoutMs === 0 ? PM2_KILL_TIMEOUT_MS : killTimeoutMs,
         // pm2 never kills a slow start, so `listen_timeout` can only lengthen ours.
         startTimeout:
           2 * (listenTimeoutMs ?? 0) > DEFAULT_START_TIMEOUT_MS ? 2 * listenTimeoutMs! : undefined,
@@ -156,6 +174,7 @@ export function appOf(
       ...(waitsForReady && !canSendReady
         ? [`${name} cannot send 'ready', because Node.js does not run it directly; use conclave.check`]
         : []),
+      ...fields.warnings,
     ],
   }
 }
@@ -187,6 +206,19 @@ function variablesOf(fields: Fields, { environment, variables: shared }: FileCon
   return Object.fromEntries(variables.filter(([name]) => !OPERATOR_VARIABLES.includes(name)))
 }
 
+function warnOfDeployVariables(
+  fields: Fields,
+  variables: App['variables'],
+  { environment, deployVariables }: FileContext,
+): void {
+  const specific = environment === undefined ? undefined : fields.record(`env_${environment}`)
+  const names = Object.keys(deployVariables).filter(
+    name => name in variables && variables[name] !== deployVariables[name] && !(name in (specific ?? {})),
+  )
+  if (names.length > 0)
+    fields.warn(`its env decides ${names.join(', ')}, but under pm2 deploy.${environment}.env does`)
+}
+
 function ownVariablesOf(fields: Fields, environment: string | undefined): Record<string, string> {
   const port = fields.text('port')
   return {
@@ -214,12 +246,4 @@ function instancesOf(fields: Fields): number | undefined {
   if (count === undefined || count > MAX_INSTANCES)
     throw fields.error(`instances must be a whole number up to ${MAX_INSTANCES}, or 'max'`)
   return count > 0 ? count : Math.max(1, availableParallelism() + count)
-}
-
-/** Returns paths relative to the app's folder. A pattern stands for the folder in which it begins. */
-function watchedPathsOf(fields: Fields): readonly string[] | undefined {
-  const paths = fields.words('watch')
-  if (/^(|true|false|yes|no|on|off)$/i.test(paths.join()))
-    return /^(true|yes|on)$/i.test(paths.join()) ? ['.'] : undefined
-  return paths.map(path => path.replace(/[^\\/]*[*?{[].*/, '') || '.')
 }

@@ -1,14 +1,14 @@
 import { dirname } from 'node:path'
-import { isDeepStrictEqual } from 'node:util'
-import type { Recipe, RecipeSource } from '@conclave/cluster'
+import type { Recipe } from '@conclave/cluster'
 import { isRecord, movePath, realPathOf, UsageError } from '@conclave/core'
 import type { Option } from 'commander'
 import { readEnvFiles, relocated } from '../input/env-file.ts'
-import { startProblem } from '../input/start-folder.ts'
 import { Fields } from './app-fields.ts'
-import { portPlanOf } from './app-ports.ts'
+import { portPlanOf, type PortPlan } from './app-ports.ts'
 import { appOf, namesOf, textsOf, type App, type FileContext } from './app.ts'
-import { loadFile } from './load-file.ts'
+import { loadWithVariables, type Variables } from './caller-variables.ts'
+import { planWithCamelKeys } from './camel-keys.ts'
+import { describeIgnoredKeys, describeIgnoredVariables } from './differences.ts'
 
 export interface EcosystemOptions {
   /** All paths are absolute, with their links unresolved. */
@@ -20,11 +20,17 @@ export interface EcosystemOptions {
   readonly only: readonly string[] | undefined
   /** The options of `up`. */
   readonly flags: readonly Option[]
+  /** These override the agent's variables, only while the file is evaluated. */
+  readonly callerVariables?: Variables | undefined
+  /** An agent rereads the file, so an app of `only` may have left it. */
+  readonly isRunning?: boolean | undefined
 }
 
 export interface PlannedApp {
   readonly name: string
-  readonly recipe: Recipe & Required<Pick<Recipe, 'command' | 'folder' | 'conventions'>>
+  readonly recipe: Recipe & {
+    readonly [Key in 'command' | 'folder' | 'conventions']-?: NonNullable<Recipe[Key]>
+  }
   readonly settings: App['settings']
   /** Why it cannot start now. */
   readonly obstacle: string | undefined
@@ -46,105 +52,100 @@ export async function readEcosystem(
   const file = relocated(options.file, relocate)
   const base = relocate(realPathOf(folder))
   const fileVariables = readEnvFiles(options.envFiles.map(path => relocated(path, relocate)))
-  const loaded = await loadFile(file, { cwd: base, env: { ...process.env, ...fileVariables, PWD: base } })
+  const loaded = await loadWithVariables(
+    file,
+    { cwd: base, env: { ...process.env, ...fileVariables, PWD: base } },
+    options.callerVariables ?? {},
+  )
   const { entries, top } = entriesOf(loaded.value, file)
+  const deployVariables = deployVariablesOf(top, environment)
   const context: FileContext = {
     file,
     base,
     // `__dirname` has its links resolved, but later restarts must follow them.
     nameOf: path => movePath(movePath(path, base, folder), realPathOf(dirname(file)), dirname(options.file)),
     environment,
-    variables: { ...fileVariables, ...loaded.variables, ...deployVariablesOf(top, environment) },
+    variables: { ...fileVariables, ...loaded.variables, ...deployVariables },
+    deployVariables,
     flags,
   }
   const named = entries.map((value, index) => ({ value, names: namesOf(value, index, context) }))
+  const chosen = named.filter(({ names }) => only?.some(name => names.includes(name)) ?? true)
   const missing = only?.find(name => !named.some(({ names }) => names.includes(name)))
-  if (missing !== undefined)
+  if (missing !== undefined && (options.isRunning !== true || chosen.length === 0))
     throw new UsageError(
       `${file} has no app '${missing}'; its apps are ${named.map(({ names }) => names[0]).join(', ')}`,
     )
-  const apps = named
-    .filter(({ names }) => only?.some(name => names.includes(name)) ?? true)
-    .map(({ value, names }) => appOf(value as Readonly<Record<string, unknown>>, names, context))
-  const twin = apps.find((app, index) => apps.findIndex(({ name }) => name === app.name) < index)
-  if (twin !== undefined)
-    throw new UsageError(`${file} has two apps named ${twin.name}; give each its own name`)
-  const plans = apps.map(app =>
-    portPlanOf(
-      app,
-      apps.filter(other => other !== app),
-      file,
-    ),
+  const { plan: planned, warnings } = planWithCamelKeys(
+    chosen.map(({ value }) => value as Readonly<Record<string, unknown>>),
+    {
+      plan: values =>
+        withPorts(
+          values.map((value, index) => appOf(value, chosen[index]!.names, context)),
+          file,
+        ),
+      riskOf,
+    },
   )
-  const ignored = [...new Set([...top.unread, ...apps.flatMap(({ ignoredKeys }) => ignoredKeys)])]
-  const lacksEnvironment = environment !== undefined && !apps.some(({ hasEnvironment }) => hasEnvironment)
+  const ignored = [...new Set([...top.unread, ...planned.flatMap(({ app }) => app.ignoredKeys)])]
+  const lacksEnvironment = environment !== undefined && !planned.some(({ app }) => app.hasEnvironment)
   return {
-    apps: apps.map(({ name, folder: own, command, variables, conventions }, index) => ({
+    apps: planned.map(({ app: { name, folder: own, command, variables, conventions }, ports }) => ({
       name,
       recipe: {
         folder: own,
         command: command.words,
         variables,
-        conventions: { ...conventions, port: plans[index]!.port },
+        conventions: { ...conventions, port: ports.port, unreachableAdvice: ports.unreachableAdvice },
       },
-      settings: plans[index]!.settings,
+      settings: ports.settings,
       obstacle: command.obstacle,
-      advice: plans[index]!.advice,
+      advice: ports.advice,
     })),
     warnings: [
-      ...(ignored.length === 0 ? [] : [`these keys of ${file} have no effect: ${ignored.join(', ')}`]),
+      ...describeIgnoredKeys(ignored, file),
+      ...describeIgnoredVariables(name =>
+        planned.some(({ app }) => !!(app.variables[name] ?? process.env[name])),
+      ),
       ...(lacksEnvironment ? [`no app of ${file} has the key env_${environment}`] : []),
-      ...[...apps, ...plans].flatMap(({ warnings }) => warnings),
+      ...warnings,
+      ...planned.flatMap(({ app }) => app.warnings),
+      ...planned.flatMap(({ ports }) => ports.warnings),
     ],
   }
 }
 
-/** Rereads the file for each restart of one app. `started` is what the agent has started with. */
-export function recipesOf(app: PlannedApp, started: Ecosystem, options: EcosystemOptions): RecipeSource {
-  const { file } = options
-  const advice = "needs a new agent: run 'conclave down', and 'conclave up' again"
-  return {
-    first: app.recipe,
-    problem: startProblem(),
-    async read({ relocate, warn }) {
-      const present = await readEcosystem(options, relocate)
-      const next = present.apps.find(({ name }) => name === app.name)
-      if (next === undefined)
-        throw new UsageError(`${file} no longer has the app ${app.name}; removing it ${advice}`)
-      if (next.obstacle !== undefined) throw new UsageError(`${file}, app ${app.name}: ${next.obstacle}`)
-      if ((next.recipe.conventions?.port === 'assigned') !== (app.recipe.conventions?.port === 'assigned'))
-        throw new UsageError(`${file} changes who listens on the PORT of ${app.name}, which ${advice}`)
-      const edits = [
-        ...changedSettings(app, next).map(name => `the changed ${name} of ${app.name}`),
-        ...present.apps.flatMap(({ name }) =>
-          started.apps.some(each => each.name === name) ? [] : `the new app ${name}`,
-        ),
-      ]
-      for (const edit of edits) warn(`${edit} ${advice}`)
-      for (const warning of present.warnings) if (!started.warnings.includes(warning)) warn(warning)
-      return next.recipe
-    },
+interface AppWithPorts {
+  readonly app: App
+  readonly ports: PortPlan
+}
+
+/** Throws `UsageError`. */
+function withPorts(apps: readonly App[], file: string): readonly AppWithPorts[] {
+  const twin = apps.find((app, index) => apps.findIndex(({ name }) => name === app.name) < index)
+  if (twin !== undefined)
+    throw new UsageError(`${file} has two apps named ${twin.name}; give each its own name`)
+  return apps.map(app => ({
+    app,
+    ports: portPlanOf(
+      app,
+      apps.filter(other => other !== app),
+      file,
+    ),
+  }))
+}
+
+/** See `Planning.riskOf`. A new stable port collides with a hard-coded port, and replicas that lose theirs collide with each other. */
+function riskOf(before: readonly AppWithPorts[], after: readonly AppWithPorts[]): string | undefined {
+  for (const [index, { app, ports }] of after.entries()) {
+    const earlier = before[index]!
+    if (app.command.obstacle !== undefined && earlier.app.command.obstacle === undefined)
+      return `app ${app.name}: ${app.command.obstacle}`
+    const [had, has] = [earlier.ports, ports].map(({ settings }) => settings.listen !== undefined)
+    if (has ? !had : had && ports.port === 'shared')
+      return `it would change who listens on the PORT of ${app.name}; if you want that, spell the key with an underscore`
   }
-}
-
-const NAMES_IN_FILE: Readonly<Record<string, string>> = {
-  nodes: 'instances',
-  listen: 'PORT or conclave.listen',
-  watch: 'watch',
-  maxMemory: 'max_memory_restart',
-  drainTimeout: 'kill_timeout',
-  startTimeout: 'listen_timeout or conclave.startTimeout',
-}
-
-function changedSettings(a: PlannedApp, b: PlannedApp): readonly string[] {
-  const valuesOf = ({ settings, recipe }: PlannedApp): Record<string, unknown> => ({
-    ...settings,
-    CONCLAVE_CONNECT: recipe.variables['CONCLAVE_CONNECT'],
-  })
-  const [before, after] = [valuesOf(a), valuesOf(b)]
-  return Object.keys({ ...before, ...after })
-    .filter(name => !isDeepStrictEqual(before[name], after[name]))
-    .map(name => NAMES_IN_FILE[name] ?? (name === 'CONCLAVE_CONNECT' ? name : `conclave.${name}`))
+  return undefined
 }
 
 /** A file has one app, a list of apps, or either under `apps`. */

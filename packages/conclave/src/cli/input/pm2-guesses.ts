@@ -8,7 +8,7 @@ const ANSWERS: readonly (readonly [commands: readonly string[], answer: string])
   [['monit', 'dash'], "use 'conclave top' or 'conclave dashboard'"],
   [
     ['reload', 'startOrReload', 'startOrRestart'],
-    "'conclave restart --name NAME' replaces the replicas one at a time",
+    "'conclave restart --name NAME' replaces the replicas one at a time, and 'conclave restart FILE' applies a whole ecosystem file",
   ],
   [
     ['delete', 'del', 'kill'],
@@ -26,13 +26,9 @@ export function answerPm2Guess([command = '', first = '', ...rest]: readonly str
   const answer = ANSWERS.find(([commands]) => commands.includes(command))?.[1]
   if (answer !== undefined)
     throw new UsageError(`unknown command '${command}': ${answer.replaceAll('NAME', name)}`)
-  if (command === 'restart' && isEcosystemFile(first))
+  if (command === 'restart' && [first, ...rest].includes('--update-env'))
     throw new UsageError(
-      "'conclave restart --name NAME' rereads the ecosystem file, and restarts one of its apps",
-    )
-  if (command === 'restart' && [first, ...rest].some(word => /^--(update-)?env$/.test(word)))
-    throw new UsageError(
-      "'restart' always rereads the variables of an ecosystem file; another --env needs 'conclave down' and 'conclave up'",
+      "'restart' always rereads the ecosystem file, and 'conclave restart FILE' also uses the variables of your shell",
     )
   if (command === 'start' && /^[^-].*[./\\]/.test(first)) {
     const form = isEcosystemFile(first) ? [first, ...rest].join(' ') : `--name app -n 1 -- node ${first}`

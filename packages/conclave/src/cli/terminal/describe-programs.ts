@@ -62,6 +62,7 @@ export function describePrograms(
     const parts = [
       `program  ${nameOfProgram(program)}`,
       program.isStopped ? 'stopped' : `${ready} of ${desired} ready`,
+      ...(program.waiting === undefined ? [] : [`${program.waiting} waiting for restart_delay`]),
       count(restarts, 'restart'),
       ...(cpu === undefined ? [] : [memoryOf(program), `${cpuOf(program)} CPU`]),
       ...(name === null || target === null

@@ -13,7 +13,18 @@ const LOOPBACK = { host: '127.0.0.1', port: 3000 }
 const NODE = '#!/usr/bin/env node\n'
 const FILES = {
   ...Object.fromEntries(
-    ['app.js', 'dist/main.js', 'server/index.mjs', 'bot.py', 'run.sh', 'my app.js'].map(name => [name, '']),
+    [
+      'app.js',
+      'app.ts',
+      'npm-stats.js',
+      'yarn.js',
+      'tools/bin/npm-cli.js',
+      'dist/main.js',
+      'server/index.mjs',
+      'bot.py',
+      'run.sh',
+      'my app.js',
+    ].map(name => [name, '']),
   ),
   ...Object.fromEntries(
     ['tools/npm', 'bin/www', 'node_modules/next/dist/bin/next'].map(name => [name, NODE]),
@@ -29,13 +40,13 @@ const FILES = {
 }
 
 /** Returns each app in one flat object. `.` stands for the project's folder. */
-async function read(name: string, text: string | Buffer, options = {}) {
+async function read(name: string, text: string | Buffer, options = {}, files = {}) {
   const temporary = temporaryFolder()
   const folder = realpathSync(temporary.path)
   onTestFinished(async () => (vi.unstubAllEnvs(), await temporary.remove()))
   vi.stubEnv('PATH', [join(folder, 'tools')].join(delimiter))
   vi.stubEnv('PORT', undefined)
-  for (const [path, content] of Object.entries({ ...FILES, [name]: text })) {
+  for (const [path, content] of Object.entries({ ...FILES, ...files, [name]: text })) {
     mkdirSync(dirname(join(folder, path)), { recursive: true })
     writeFileSync(join(folder, path), content)
   }
@@ -60,6 +71,8 @@ async function read(name: string, text: string | Buffer, options = {}) {
 }
 
 const js = (apps: string) => ['ecosystem.config.js', `module.exports = { apps: [${apps}] }`] as const
+
+const app = (keys: string) => js(`{ script: 'app.js', ${keys} }`)
 
 const SHAPES: readonly (readonly [
   title: string,
@@ -151,8 +164,13 @@ const SHAPES: readonly (readonly [
     ...js(
       "{ name: '@team/bot.v2', script: 'app.js', autorestart: true, watch: false, cron_restart: 0, error_file: 'e.log', time: true, max_restarts: 10, env_staging: {} }",
     ),
-    [{ name: 'team-bot-v2' }],
-    /no effect: error_file, time, max_restarts\n[^]*runs under the name team-bot-v2/,
+    [
+      {
+        name: 'team-bot-v2',
+        logs: { errorFile: './e.log', dateFormat: 'YYYY-MM-DDTHH:mm:ss', numbersFiles: false },
+      },
+    ],
+    /no effect: max_restarts; a failing app restarts for ever\n[^]*runs under the name team-bot-v2/,
   ],
   [
     'Python by its extension',
@@ -261,7 +279,7 @@ const SHAPES: readonly (readonly [
     'ecosystem.config.js',
     "module.exports = { apps: [{ script: 'app.js', append_env_to_name: true, env: { B: 2 } }], deploy: { production: { host: 'h', env: { A: 1, B: 1 } } } }",
     [{ name: 'app-production', variables: { A: '1', B: '2' } }],
-    /no effect: deploy/,
+    /no effect: deploy[^]*its env decides B, but under pm2 deploy.production.env does/,
   ],
   [
     'a PORT that all apps share',
@@ -286,6 +304,85 @@ const SHAPES: readonly (readonly [
       },
       { port: 'assigned', range: [3001, 3004] },
     ],
+  ],
+  [
+    'keys in camel case',
+    ...js(
+      "{ script: 'app.js', nodeArgs: '--expose-gc', maxMemoryRestart: '300M', killTimeout: 9, waitReady: true, listenTimeout: 8, restartDelay: 7, instanceVar: 'ID', incrementVar: 'N', outFile: 'o.log', ignoreWatch: 'dist tmp', execInterpreter: './venv/bin/python' }, { script: 'dist/main.js', node_args: '-a', nodeArgs: '-b', instances: 1, execMode: 'fork', env: { PORT: 3000 } }",
+    ),
+    [
+      {
+        command: './venv/bin/python|--expose-gc|./app.js',
+        maxMemory: 300,
+        drainTimeout: 9,
+        restartDelayMs: 7,
+        instanceVariable: 'ID',
+        incrementedVariable: 'N',
+        logs: { outFile: './o.log' },
+        ignoreWatch: ['dist', 'tmp'],
+      },
+      { command: 'node|-a|./dist/main.js', port: 'own' },
+    ],
+    /no effect: nodeArgs\n.*cannot send 'ready'/,
+  ],
+  [
+    'keys in camel case that would stop a file of 0.8.0',
+    ...js(
+      "{ script: 'app.js', cronRestart: '0 3 * * *', maxMemoryRestart: 512, execInterpreter: 'pypy', execMode: 'cluster', appendEnvToName: true, nodeArgs: '-x', env: { PORT: 3000 } }",
+    ),
+    [{ name: 'app', command: 'node|-x|./app.js', port: 'own' }],
+    /appendEnvToName; the name gets no suffix.*\ncronRestart has no effect: .*not supported.*\nmaxMemoryRestart has no effect: .*\nexecInterpreter has no effect: .*not installed\nexecMode has no effect: it would change who listens/,
+  ],
+  [
+    'wrong values of keys that 0.8.0 ignores',
+    ...js(
+      "{ script: 'app.js', restart_delay: 'soon', out_file: {}, log_file: true, time: 'often', watch: true, ignore_watch: [/dist/, 'tmp'], watch_options: { followSymlinks: false } }",
+    ),
+    [{ ignoreWatch: ['tmp'] }],
+    /restart_delay must be .*no effect\n.*followSymlinks has no effect.*\n.*only paths and glob patterns.*\n.*out_file must be a string.*\n.*log_file needs a path.*\n.*time must be true or false/,
+  ],
+  [
+    'scripts that are named like a package manager',
+    ...js(
+      "{ script: 'npm-stats.js', wait_ready: true }, { script: 'yarn.js', shutdown_with_message: true }, { script: 'tools/bin/npm-cli.js', shutdown_with_message: true }",
+    ),
+    [{ readyTimeoutMs: 3_000 }, { stopsByMessage: true }, { stopsByMessage: false }],
+    /^.*app npm-cli: it gets SIGINT instead of the message 'shutdown'.*$/,
+  ],
+  [
+    'log files',
+    ...js(
+      "{ script: 'app.js', cwd: 'server/..', instances: 2, exec_mode: 'fork', output: 'logs/out.log', error: '/dev/null', log: 'all.log', log_date_format: 'HH:mm' }, { script: 'bot.py', instances: 2, combine_logs: true, err_file: 'e.log', out_file: '/dev/stdout', log_type: 'json' }, { script: 'run.sh', out_file: 'o.log', disable_logs: true }",
+    ),
+    [
+      {
+        logs: {
+          outFile: './logs/out.log',
+          combinedFile: './all.log',
+          dateFormat: 'HH:mm',
+          numbersFiles: true,
+        },
+      },
+      {
+        logs: expect.toSatisfy(
+          logs => JSON.stringify(logs) === '{"errorFile":"./e.log","isJson":true,"numbersFiles":false}',
+        ),
+      },
+      expect.not.objectContaining({ logs: expect.anything() }),
+    ],
+  ],
+  [
+    'zeros, which pm2 takes for its defaults',
+    ...app('kill_timeout: 0, wait_ready: true, listen_timeout: 0, restart_delay: 0'),
+    [{ drainTimeout: 1_600, readyTimeoutMs: 3_000, hasOpenInput: true }],
+  ],
+  [
+    'settings that differ from pm2',
+    ...app(
+      "pid_file: 'a.pid', treekill: false, expBackoffRestartDelay: 100, watch: [], interpreter: 'tools/node', exec_mode: 'cluster', env: { PM2_KILL_SIGNAL: 'SIGTERM' }",
+    ),
+    [{ hasOpenInput: false }],
+    /grows to 30 s; no pid file is written; a stop always ends.*\n.*PM2_KILL_SIGNAL has no effect.*\n.*its interpreter runs the script.*\n.*an empty watch list/,
   ],
   [
     'missing parts',
@@ -315,7 +412,29 @@ test('ecosystem - selects apps, and warns of an environment that no app has', as
   await expect(read(...file, { only: ['web'] })).rejects.toThrow("has no app 'web'; its apps are app, bot")
 })
 
-const app = (keys: string) => js(`{ script: 'app.js', ${keys} }`)
+test("ecosystem - a caller's variables reach only what the file reads or dotenv would set", async () => {
+  const text = `process.env.DATABASE ??= 'from dotenv'
+    module.exports = { script: 'app.js', env: { KEY: process.env.KEY } }`
+  const callerVariables = { KEY: 'new', DATABASE: 'exported', OTHER: 'unread' }
+  const { apps } = await read('a.config.js', text, { callerVariables })
+  expect(apps[0].variables).toEqual({ KEY: 'new', DATABASE: 'exported' })
+})
+
+test("ecosystem - the file's error shows no value of the caller", async () => {
+  const reading = read('a.config.js', 'throw new Error(`bad key ${process.env.KEY}`)', {
+    callerVariables: { KEY: 'hunter2' },
+  })
+  await expect(reading).rejects.toThrow(/a\.config\.js cannot be loaded \(line 1\): bad key \$KEY$/)
+})
+
+test.each([
+  [{}, 'conclave: { listen: PORT_NUMBER }'],
+  [{ '.env': '\uFEFF# web\r\nexport PORT="4000" # public\r\n' }, 'conclave: { listen: 4000 }'],
+  [{ '.env': 'PORT=65536' }, 'conclave: { listen: PORT_NUMBER }'],
+])('ecosystem - with %j, replicas without a PORT get the advice %s', async (files, line) => {
+  const { apps } = await read(...app('instances: 2'), {}, files)
+  expect(apps[0].unreachableAdvice).toContain(line)
+})
 
 test.each([
   [...app('autorestart: false'), 'app app: autorestart: false is not supported'],

@@ -8,13 +8,15 @@ import { addProgramName } from '../../input/program-name.ts'
 import { wholeNumber } from '../../input/quantities.ts'
 import { interruptSignal } from '../../interrupt.ts'
 import { say } from '../../terminal/output.ts'
+import { hasOnlySavedLogs, showSavedLogs, tellOfEarlierCrashes } from './saved.ts'
 
 interface LogsValues extends AgentValues {
   readonly lines: number
   readonly follow?: true
+  readonly saved?: true
 }
 
-/** `conclave logs`: the output that the agents of this host have in their memory. */
+/** `conclave logs`: the output that the agents of this host have in their memory, or have saved. */
 export function logsCommand(): Command {
   return addProgramName(addConnectionOptions(new Command('logs')), 'the program (default: all)')
     .description("show the recent output of this host's replicas, including the last crash")
@@ -25,6 +27,12 @@ export function logsCommand(): Command {
         .argParser(wholeNumber(0)),
     )
     .option('-f, --follow', 'keep showing new output, until Ctrl-C')
+    .addOption(
+      new Option(
+        '--saved',
+        "show a detached agent's log files, with timestamps (default: only if no agent runs)",
+      ).conflicts('follow'),
+    )
     .addHelpText('after', '\nExample:\n  $ conclave logs --name web --follow')
     .action((_word: unknown, options: LogsValues, command: Command) => logs(options, command))
 }
@@ -32,8 +40,16 @@ export function logsCommand(): Command {
 async function logs(options: LogsValues, command: Command): Promise<void> {
   const readerGone = new AbortController()
   const signal = AbortSignal.any([interruptSignal(), readerGone.signal])
-  const agents = await findAgents(options, command, false)
-  if (agents.length === 0) throw noAgent(await describeNoMatch(options.name))
+  const agents =
+    options.saved || hasOnlySavedLogs(options, command) ? [] : await findAgents(options, command, false)
+  if (agents.length === 0) {
+    if (showSavedLogs(options, command)) return
+    throw noAgent(
+      options.saved
+        ? "no saved log matches; only 'conclave up --detach' saves logs"
+        : await describeNoMatch(options.name),
+    )
+  }
   const named = agents.filter(({ programs }) => programs.length > 0)
   if (named.length === 0) {
     const { log } = agents[0]!
@@ -49,6 +65,7 @@ async function logs(options: LogsValues, command: Command): Promise<void> {
       const name = entry.programs.find(each => each === options.name)
       await ask(entry, { type: 'logs', name, lines: options.lines, follows }, { onOutput, signal })
       if (follows && !signal.aborted) say(`The agent of ${describeEntry(entry)} has ended.`)
+      if (!follows) tellOfEarlierCrashes(entry, name)
     }),
   )
 }

@@ -2,14 +2,15 @@ import type { BakeProgress } from '@conclave/cluster'
 import { codeOf, messageOf, nodeClock } from '@conclave/core'
 import { Command, Option } from 'commander'
 import { showFailure } from '../../agents/find-agents.ts'
-import { withCluster, type ClusterValues } from '../../connecting/with-cluster.ts'
+import { withCluster } from '../../connecting/with-cluster.ts'
 import { addConnectionOptions } from '../../input/connection-options.ts'
 import { clusterOption } from '../../input/options.ts'
 import { duration } from '../../input/quantities.ts'
 import { duration as formatDuration, say, warn } from '../../terminal/output.ts'
+import { outliveReplica } from './outlive-replica.ts'
+import { restartAny, type FileValues } from './restart-file.ts'
 
-interface RestartValues extends ClusterValues {
-  readonly name?: string
+interface RestartValues extends FileValues {
   readonly trial?: number
   readonly bake?: number
 }
@@ -18,8 +19,14 @@ interface RestartValues extends ClusterValues {
 export function restartCommand(): Command {
   return addConnectionOptions(new Command('restart'))
     .description("do a rolling restart of the replicas under 'conclave up'; stops if the new version fails")
-    .argument('[host]', 'a host name or agent ID (default: all)')
+    .argument(
+      '[host]',
+      "a host name or agent ID; an ecosystem file, to apply it on this host; or 'all' for every program",
+    )
     .option('--name <program>', 'the program to restart (default: unnamed agents)')
+    .option('--all-hosts', 'with an ecosystem file: every host applies its own file')
+    .option('--prune', 'with an ecosystem file: end the apps that have left it')
+    .option('--env <name>', "with an ecosystem file: fail unless 'up' has this --env")
     .addOption(clusterOption())
     .addOption(
       new Option('--trial <duration>', 'how long each new replica must stay healthy (default: 2s)').argParser(
@@ -41,9 +48,12 @@ Under 'up --rollback', every host then restores the last good release, as it doe
 
 Examples:
   $ conclave restart --name web --bake 2m
+  $ conclave restart ecosystem.config.js
   $ conclave restart --connect zk1:2181,zk2:2181 --cluster shop`,
     )
-    .action(restart)
+    .action((word: string | undefined, options: RestartValues, command: Command) =>
+      outliveReplica(() => restartAny(word, options, command, restart)),
+    )
 }
 
 async function restart(host: string | undefined, options: RestartValues, command: Command): Promise<void> {
@@ -51,17 +61,14 @@ async function restart(host: string | undefined, options: RestartValues, command
   checkProgramName(options.name)
   await withCluster(options, command, async (cluster, signal) => {
     const onHost = (name: string): void => say(`Replacing the replicas on ${name}`)
-    signal.addEventListener('abort', () =>
-      say(
-        "The restart is interrupted. Agents with --rollback roll back, and 'conclave status' shows what runs.",
-      ),
-    )
+    signal.addEventListener('abort', tellOfInterrupt)
     const sinceMs = nodeClock.wallMs()
     const restarting = cluster.restart({
       name: options.name,
       host,
       trialMs: options.trial,
       bakeMs: options.bake,
+      apply: options.apply,
       onHost,
       onBake: tellOfBake,
       onWarning: warn,
@@ -85,4 +92,8 @@ async function restart(host: string | undefined, options: RestartValues, command
 function tellOfBake({ leftMs, message }: BakeProgress): void {
   const left = formatDuration(Math.max(1, Math.round(leftMs / 1_000)) * 1_000)
   say(leftMs === 0 ? `The release is committed: ${message}` : `Baking, ${left} left: ${message}`)
+}
+
+function tellOfInterrupt(): void {
+  say("The restart is interrupted. Agents with --rollback roll back, and 'conclave status' shows what runs.")
 }

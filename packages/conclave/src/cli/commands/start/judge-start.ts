@@ -19,10 +19,10 @@ export function judgeStart(
   const agents = status.agents.filter(agent => agent.program === name)
   if (program === undefined || agents.length === 0) return { ready: 0, agents: 0, failures: 0 }
   if (program.isStopped || agents.some(({ isStopped }) => isStopped)) return undefined
-  const { ready, desired, failures, lastFailure, problem } = program
+  const { ready, desired, failures, lastFailure, problem, waiting = 0 } = program
   if (failures - (earlier?.failures ?? 0) >= MAX_FAILURES && lastFailure !== undefined)
     return { failure: lastFailure }
-  if (ready >= desired) return { ready, agents: agents.length, failures }
+  if (ready + waiting >= desired) return { ready, agents: agents.length, failures }
   const isDrained = agents.every(({ host }) => status.drained.some(each => each.name === host))
   return isDrained && problem !== undefined ? { failure: problem } : undefined
 }

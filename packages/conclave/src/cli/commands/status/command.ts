@@ -170,6 +170,9 @@ function describe(status: LiveStatus, problems: readonly Problem[], isLeaderReac
     ...describeSingleCopies(status.singleCopies, status.hubs),
     ...describeDamage(status),
     ...(status.versionProblems ?? []).map(problem => paint(problem, 'bad')),
+    ...(status.programs ?? []).flatMap(({ unreachable }) =>
+      unreachable === undefined ? [] : paint(`Warning: ${unreachable}`, 'warning'),
+    ),
   ]
   return joinShown(lines, '\n')
 }

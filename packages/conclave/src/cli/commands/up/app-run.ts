@@ -1,22 +1,27 @@
-import type { RecipeSource } from '@conclave/cluster'
-import { formatEndpoint, isLoopback, withFields } from '@conclave/core'
+import { isDeepStrictEqual } from 'node:util'
+import { supervisorOf, type AgentSettings, type RecipeSource } from '@conclave/cluster'
+import { formatEndpoint, isLoopback, nodeClock, withFields, WorkingFolder } from '@conclave/core'
 import { portOpener } from '@conclave/supervisor'
 import {
   createLocalAgent,
+  healthOfCopies,
   startWithServer,
   type LocalCluster,
 } from '../../../api/local-cluster/local-cluster.ts'
 import { nodeLogger } from '../../../api/local-cluster/node-log.ts'
 import { CONNECT_VARIABLE } from '../../../api/settings.ts'
-import type { LocalPresence } from '../../agents/local-presence.ts'
+import { FAILURE_LINES, type LocalPresence } from '../../agents/local-presence.ts'
+import type { ProgramOutput } from '../../agents/program-output.ts'
 import type { PlannedApp } from '../../ecosystem/ecosystem.ts'
+import { withFixedSettings } from '../../ecosystem/file-changes.ts'
 import { verboseLogger } from '../../input/options.ts'
 import { agentOptionsOf } from '../../input/program-values.ts'
-import { say } from '../../terminal/output.ts'
+import { count, say } from '../../terminal/output.ts'
+import { describeCollision } from './port-collision.ts'
 import { appWording, tellIfIdle, tellOfReplicas } from './tell-of-replicas.ts'
 import { untilReady, type NotReady } from './until-ready.ts'
 import type { UpContext } from './up-program.ts'
-import { sourcesOf, watchSources } from './watch-sources.ts'
+import { sourcesOf, watchSources, type Sources } from './watch-sources.ts'
 
 export interface AppParts {
   readonly connect: string
@@ -26,16 +31,25 @@ export interface AppParts {
 
 /** The agent of one app of an ecosystem file. */
 export class AppRun {
-  readonly app: PlannedApp
+  /** The app as it was last committed. */
+  app: PlannedApp
   readonly local: LocalCluster
   readonly #context: UpContext
-  /** Why the stable port could not listen at the start. */
+  readonly #output: ProgramOutput
+  readonly #closed = new AbortController()
+  /** The checks of each version of the app, so that a rollback can restore them at once. */
+  readonly #checks = new WeakMap<PlannedApp['settings'], AgentSettings['health']>()
+  #watcher: AbortController | undefined
+  #started: Promise<void> | undefined
+  #startedAtMs = 0
+  /** Why the stable port cannot listen. */
   #portProblem: string | undefined
 
-  private constructor(app: PlannedApp, local: LocalCluster, context: UpContext) {
+  private constructor(app: PlannedApp, local: LocalCluster, output: ProgramOutput, context: UpContext) {
     this.app = app
     this.local = local
-    this.#context = context
+    this.#output = output
+    this.#context = { ...context, signal: AbortSignal.any([context.signal, this.#closed.signal]) }
   }
 
   /** Rejects with `UsageError`. */
@@ -48,16 +62,21 @@ export class AppRun {
     const { cluster, clientConfig, sessionTimeout, startOffline } = context.options
     const { logger } = { ...nodeLogger(), ...verboseLogger(context.command) }
     const own = recipe.variables[CONNECT_VARIABLE]
+    const output = presence.outputOf(name)
     const local = await createLocalAgent({
-      ...agentOptionsOf({ failOpen: true, rollback: true, ...settings }, true),
+      ...optionsOf(settings),
       name,
       nodes: settings.nodes,
       tasks: [],
       command: recipe.command,
       recipes,
       startOffline,
-      tapOutput: presence.tapOf(name),
-      openStablePort: portOpener(problem => (run.#portProblem = problem)),
+      tapOutput: output.tap,
+      openStablePort: (listen, portLogger, onEvent) =>
+        portOpener(problem => (run.#portProblem = problem))(listen, portLogger, event => {
+          if (event.type === 'bound') run.#portProblem = event.problem
+          onEvent(event)
+        }),
       // An app may have a secret of its own for the hub.
       connect: own?.includes('@') ? own : connect,
       cluster,
@@ -65,8 +84,9 @@ export class AppRun {
       sessionTimeoutMs: sessionTimeout,
       logger: logger && withFields(logger, { program: name }),
     })
-    const run: AppRun = new AppRun(app, local, context)
-    presence.watch(name, local.agent)
+    const run: AppRun = new AppRun(app, local, output, context)
+    await run.#prepareChecks(app)
+    output.watch(local.agent)
     return run
   }
 
@@ -74,14 +94,30 @@ export class AppRun {
     return this.#portProblem === undefined && this.local.agent.nodes().some(({ state }) => state === 'up')
   }
 
+  /** See `ProgramHealth.unreachable`. */
+  get unreachable(): string | undefined {
+    return supervisorOf(this.local.agent).snapshot().health.unreachable
+  }
+
+  /** See `OutputMemory.failure`. */
+  get lastFailure(): string {
+    return this.#output.memory.failure(this.#startedAtMs, FAILURE_LINES)
+  }
+
   /** Resolves when the agent is registered, or has started offline. */
-  async start(): Promise<void> {
+  start(): Promise<void> {
+    return (this.#started ??= this.#start())
+  }
+
+  async #start(): Promise<void> {
     const { name, recipe, settings } = this.app
     const { agent } = this.local
-    const { options, signal } = this.#context
-    const { listen, watch = options.watch ? ['.'] : undefined } = settings
+    const { signal } = this.#context
+    const { listen, logs } = settings
+    this.#startedAtMs = nodeClock.wallMs()
+    this.#output.configure(logs, recipe.folder)
     tellOfReplicas(agent, appWording(name), signal)
-    const sources = watch && (await sourcesOf(recipe.command!, recipe.folder!, watch))
+    const sources = await this.#readSources()
     await startWithServer(this.local, own => agent.start(own), signal)
     tellIfIdle(agent, name)
     if (listen !== undefined && agent.size > 0 && this.#portProblem === undefined) {
@@ -90,21 +126,102 @@ export class AppRun {
         : ''
       say(`${name} is at http://${formatEndpoint(listen)}${advice}`)
     }
-    if (sources !== undefined) void watchSources(agent, sources, signal)
+    this.#watch(sources)
   }
 
-  /** Resolves with `undefined` when the app is ready, and otherwise with a whole sentence about it. */
-  async judge(started: Promise<void>): Promise<NotReady | undefined> {
-    const { name, settings, obstacle, advice } = this.app
-    const outcome = await untilReady(this.local.agent, started, settings.startTimeout)
+  /** Resolves with `undefined` when the app is ready, and otherwise with a whole sentence about it. Call `start` first. */
+  async judge(): Promise<NotReady | undefined> {
+    const { name, settings, recipe, obstacle } = this.app
+    const { agent } = this.local
+    const outcome = await untilReady(
+      agent,
+      this.#started!,
+      settings.startTimeout,
+      recipe.conventions.restartDelayMs,
+    )
     const prefix = `${name} has not started: `
-    if (this.#portProblem !== undefined && !this.local.agent.isStopped)
+    if (this.#portProblem !== undefined && !agent.isStopped)
       return { reason: prefix + this.#portProblem, isSlow: false }
     if (outcome === undefined) return undefined
+    const advice = describeCollision(this.app, this.lastFailure) ?? this.app.advice
     return {
       ...outcome,
       reason:
         prefix + (obstacle ?? (advice === undefined ? outcome.reason : `${outcome.reason} (${advice})`)),
     }
   }
+
+  describeState(): string {
+    const { name, settings } = this.app
+    const { isStopped, size } = this.local.agent
+    const address = settings.listen && size > 0 ? ` at http://${formatEndpoint(settings.listen)}` : ''
+    return isStopped ? `${name} stays stopped` : `${name} runs ${count(size, 'replica')}${address}`
+  }
+
+  /**
+   * Gives the agent the settings for the trial of an edited app, and returns the app for `adopt`. Surplus replicas leave before
+   * the trial, because the new version may allow only one. Added replicas wait for the commit, so they never run the old version.
+   */
+  async tryOut(edited: PlannedApp): Promise<PlannedApp> {
+    const next = withFixedSettings(this.app, edited)
+    await this.#prepareChecks(next)
+    this.#configure(next, Math.min(next.settings.nodes, this.app.settings.nodes))
+    return next
+  }
+
+  /** Ends a trial, with the result of `tryOut` or with the previous app. */
+  async adopt(app: PlannedApp): Promise<void> {
+    const watchedOf = ({ settings, recipe }: PlannedApp): unknown => [
+      settings.watch,
+      settings.ignoreWatch,
+      recipe.folder,
+      recipe.command,
+    ]
+    const watchesSame = isDeepStrictEqual(watchedOf(app), watchedOf(this.app))
+    this.app = app
+    this.#configure(app, app.settings.nodes)
+    if (!watchesSame) this.#watch(await this.#readSources())
+  }
+
+  close(): Promise<void> {
+    this.#closed.abort()
+    return this.local.close()
+  }
+
+  async #prepareChecks({ settings, recipe }: PlannedApp): Promise<void> {
+    this.#checks.set(settings, await healthOfCopies(optionsOf(settings), new WorkingFolder(recipe.folder)))
+  }
+
+  #configure({ settings, recipe }: PlannedApp, size: number): void {
+    const { agent } = this.local
+    const options = optionsOf(settings)
+    this.#output.configure(settings.logs, recipe.folder)
+    supervisorOf(agent).configure({
+      ...options,
+      graceMs: options.drainTimeoutMs,
+      health: this.#checks.get(settings),
+    })
+    agent.scale(size)
+  }
+
+  async #readSources(): Promise<Sources | undefined> {
+    const { recipe, settings } = this.app
+    const { watch = this.#context.options.watch ? ['.'] : undefined, ignoreWatch } = settings
+    return watch && sourcesOf(recipe.command, recipe.folder, watch, ignoreWatch)
+  }
+
+  #watch(sources: Sources | undefined): void {
+    this.#watcher?.abort()
+    if (sources === undefined) return
+    this.#watcher = new AbortController()
+    void watchSources(
+      this.local.agent,
+      sources,
+      AbortSignal.any([this.#context.signal, this.#watcher.signal]),
+    )
+  }
+}
+
+function optionsOf(settings: PlannedApp['settings']): ReturnType<typeof agentOptionsOf> {
+  return agentOptionsOf({ failOpen: true, rollback: true, ...settings }, true)
 }

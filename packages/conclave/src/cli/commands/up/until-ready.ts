@@ -1,10 +1,13 @@
-import type { Agent } from '@conclave/cluster'
+import type { Agent, AgentNode } from '@conclave/cluster'
 import { nodeClock, type Timer } from '@conclave/core'
 import { duration } from '../../terminal/output.ts'
 
 /** A start has failed when the replicas of one place have failed this often. */
 const MAX_FAILED_STARTS = 3
 const DEFAULT_START_TIMEOUT_MS = 30_000
+
+/** The healer's own backoff is never longer. After a longer `restart_delay`, the start does not wait for further failures. */
+const MAX_RETRY_DELAY_MS = 30_000
 
 /** As in a restart, because many programs connect or listen first, and only then fail. */
 const TRIAL_MS = 2_000
@@ -23,9 +26,17 @@ export function untilReady(
   agent: Agent,
   started: Promise<unknown>,
   startTimeoutMs: number = DEFAULT_START_TIMEOUT_MS,
+  restartDelayMs: number = 0,
 ): Promise<NotReady | undefined> {
   const patienceMs = Math.min(MAX_FAILED_STARTS * startTimeoutMs + 10_000, 2 ** 31 - 1)
   const failures = new Map<number, number>()
+  /** The places whose replica has exited with code 0 under a `restart_delay`. */
+  const finished = new Set(
+    agent
+      .nodes()
+      .filter(node => restartDelayMs > 0 && isWaiting(node))
+      .map(({ place }) => place),
+  )
   let lastProblem: string | undefined
   let hasStarted = false
   let trial: Timer | undefined
@@ -37,7 +48,11 @@ export function untilReady(
       resolve(outcome)
     }
     const check = (): void => {
-      const ready = agent.nodes().filter(({ state, problem }) => state === 'up' && problem === undefined)
+      const ready = agent
+        .nodes()
+        .filter(
+          ({ place, state, problem }) => (state === 'up' || finished.has(place)) && problem === undefined,
+        )
       if (hasStarted && ready.length >= agent.size)
         return void (trial ??= nodeClock.setTimer(TRIAL_MS, () => finish()))
       trial?.cancel()
@@ -55,7 +70,11 @@ export function untilReady(
     const offs = [
       agent.on('node', check),
       agent.on('exited', ({ place, problem }) => {
+        if (problem === undefined && restartDelayMs > 0) finished.add(place)
+        else finished.delete(place)
         if (problem === undefined) return check()
+        if (restartDelayMs > MAX_RETRY_DELAY_MS)
+          return finish({ reason: `${problem}, and restart_delay defers its next start`, isSlow: true })
         lastProblem = problem
         failures.set(place, (failures.get(place) ?? 0) + 1)
         if (failures.get(place) === MAX_FAILED_STARTS)
@@ -73,4 +92,8 @@ export function untilReady(
       () => finish({ reason: 'its agent has not started', isSlow: false }),
     )
   })
+}
+
+function isWaiting({ state, problem }: AgentNode): boolean {
+  return state === 'down' && problem === undefined
 }

@@ -1,6 +1,6 @@
 import { dirname } from 'node:path'
 import { withoutSecret } from '@conclave/client'
-import { codeOf, ConclaveError, messageOf, orAborted, UsageError, WorkingFolder } from '@conclave/core'
+import { ConclaveError, orAborted, UsageError, WorkingFolder } from '@conclave/core'
 import { localConnectOf } from '../../../api/local-cluster/local-cluster.ts'
 import { showNodeWarnings } from '../../../api/local-cluster/node-log.ts'
 import { checkedConnect, CONNECT_VARIABLE } from '../../../api/settings.ts'
@@ -8,18 +8,14 @@ import { lastingDataFolder } from '../../agents/lasting-data-folder.ts'
 import { LocalPresence } from '../../agents/local-presence.ts'
 import { areSameServers, serversNameOf } from '../../agents/servers-name.ts'
 import { explainConnecting } from '../../connecting/explain-connecting.ts'
-import {
-  recipesOf,
-  type Ecosystem,
-  type EcosystemOptions,
-  type PlannedApp,
-} from '../../ecosystem/ecosystem.ts'
+import type { Ecosystem, EcosystemOptions } from '../../ecosystem/ecosystem.ts'
 import { connectionOf } from '../../input/connection-options.ts'
 import { aborted } from '../../interrupt.ts'
 import { sayAt, warn } from '../../terminal/output.ts'
-import { AppRun } from './app-run.ts'
+import { FileApps, foldersOf } from './file-apps.ts'
+import { fileServiceOf } from './file-service.ts'
 import { Observer } from './observer.ts'
-import { probesOf, probesOfAll } from './probes.ts'
+import { probesOf, probesOfAll, type AgentProbes } from './probes.ts'
 import { connectOf } from './up-options.ts'
 import { observeCluster, tellHowToLook, type UpContext } from './up-program.ts'
 import { warnOfTarget } from './warn-of-target.ts'
@@ -43,7 +39,8 @@ export async function upFile(
   await using presence = await LocalPresence.open({
     programs: apps.map(({ name }) => name),
     alias: options.name,
-    folders: [...new Set([folder, dirname(file), ...apps.map(({ recipe }) => recipe.folder!)])],
+    file,
+    folders: foldersOf(source, apps),
     connect,
     cluster: options.cluster,
     clientConfig: options.clientConfig && new WorkingFolder().locate(options.clientConfig),
@@ -51,20 +48,11 @@ export async function upFile(
     onOutput: caller?.onOutput,
     isExclusive: true,
   })
-  const create = (app: PlannedApp): Promise<AppRun> =>
-    AppRun.create(app, { connect, recipes: recipesOf(app, ecosystem, source), presence }, context).catch(
-      (error: unknown) => {
-        throw codeOf(error) === 'USAGE'
-          ? new UsageError(`${file}, app ${app.name}: ${messageOf(error)}`, error)
-          : error
-      },
-    )
-  const runs = await Promise.all(apps.map(create))
-  await using _runs = {
-    [Symbol.asyncDispose]: async () => void (await Promise.all(runs.map(({ local }) => local.close()))),
-  }
+  if (caller === undefined) warnOfUnusedTimestamps(ecosystem)
+  await using fileApps = new FileApps({ source, connect, presence, warnings: ecosystem.warnings }, context)
+  const runs = await fileApps.add(apps)
   const starts = runs.map(run => run.start())
-  const outcomes = Promise.all(runs.map((run, index) => run.judge(starts[index]!)))
+  const outcomes = Promise.all(runs.map(run => run.judge()))
   // The servers are the same for all apps, so their failure ends the command.
   const connecting = explainConnecting({ ...connectionOf(options), connect }, Promise.all(starts))
   if (
@@ -86,12 +74,18 @@ export async function upFile(
   await using observer = new Observer(agents, signal, async keep => {
     const cluster = await observeCluster(local, context)
     keep(cluster)
-    context.probes.current = probesOfAll(
-      runs.map(run => probesOf(run.local.agent, cluster.zk, run.app.settings.startTimeout)),
-    )
+    const probes = new WeakMap<object, AgentProbes>()
+    fileApps.onChange = () => {
+      for (const run of fileApps.runs)
+        if (!probes.has(run))
+          probes.set(run, probesOf(run.local.agent, cluster.zk, run.app.settings.startTimeout))
+      context.probes.current = probesOfAll(fileApps.runs.map(run => probes.get(run)!))
+    }
+    fileApps.onChange()
     for (const { name, settings } of apps)
       void warnOfTarget(cluster, { name, nodes: settings.nodes }, `${name}'s instances:`)
   })
+  presence.openFileService = closed => fileServiceOf(fileApps, closed)
   await observer.settled
   const failures = await Promise.race([orAborted(outcomes, signal).catch(() => undefined), observer.failed])
   if (failures === undefined) return
@@ -102,8 +96,21 @@ export async function upFile(
     throw new ConclaveError(summary.join('; '), { code: 'NODES_DO_NOT_START' })
   for (const sentence of summary) sayAt('error', `conclave: ${sentence}; the agent keeps trying`)
   tellHowToLook(local, context)
+  for (const sentence of runs.flatMap(({ unreachable }) => unreachable ?? [])) {
+    if (caller === undefined) warn(sentence)
+    else caller.warnLast(sentence)
+  }
   onStarted?.(summary.length === 0)
   await Promise.race([aborted(signal), observer.failed])
+}
+
+function warnOfUnusedTimestamps({ apps }: Ecosystem): void {
+  for (const {
+    name,
+    settings: { logs },
+  } of apps)
+    if (logs !== undefined && (logs.outFile ?? logs.errorFile ?? logs.combinedFile) === undefined)
+      warn(`only log files get timestamps, and ${name} has none; set its log_file, or use --detach`)
 }
 
 /** The apps of a file may name their servers in `env`. The agent must then use the same servers. Throws `UsageError`. */

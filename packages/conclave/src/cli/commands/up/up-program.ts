@@ -77,7 +77,7 @@ export async function upProgram(program: readonly string[], context: UpContext):
       (options.envFile ?? []).map(file => locateForRestarts(folder, file)),
       rollback === true,
     ),
-    tapOutput: presence.tapOf(name),
+    tapOutput: presence.outputOf(name)?.tap,
     connect,
     tasks,
     sessionTimeoutMs: options.sessionTimeout,
@@ -87,7 +87,7 @@ export async function upProgram(program: readonly string[], context: UpContext):
     ...verboseLogger(command),
   })
   const { agent } = local
-  presence.watch(name, agent)
+  presence.outputOf(name)?.watch(agent)
   const noun = hasProgram ? 'replica' : 'node'
   const onSlowStart = (problem: string): void => sayAt('warn', `A ${noun} restarts, because ${problem}`)
   const starting = explainConnecting(

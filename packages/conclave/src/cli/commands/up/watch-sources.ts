@@ -2,9 +2,9 @@
 // a watch would stay with a folder that a deployment has replaced.
 
 import { readdir, stat } from 'node:fs/promises'
-import { join, resolve } from 'node:path'
+import { join, relative, resolve, sep } from 'node:path'
 import type { Agent } from '@conclave/cluster'
-import { messageOf, nodeClock, sleep } from '@conclave/core'
+import { messageOf, movePath, nodeClock, realPathOf, sleep } from '@conclave/core'
 import { say, sayAt } from '../../terminal/output.ts'
 
 /** No data formats: a program that writes such a file would restart itself for ever. */
@@ -20,18 +20,20 @@ export interface Sources {
   readonly readVersion: () => Promise<string>
 }
 
-/** The source files at or below the `watched` paths, those that the command names, and the program itself. */
+/** The source files at or below the `watched` paths, those that the command names, and the program itself. `ignored` has paths and glob patterns. */
 export async function sourcesOf(
   command: readonly string[],
   folder: string,
   watched: readonly string[] = ['.'],
+  ignored: readonly string[] = [],
 ): Promise<Sources> {
+  const isIgnored = await matcherOf(ignored, folder)
   const named = command
     .filter((word, index) => (index === 0 && word.includes('/')) || SOURCE.test(word))
     .map(word => resolve(folder, word))
   const readVersion = async (): Promise<string> => {
-    const below = await Promise.all(watched.map(path => sourcesBelow(resolve(folder, path))))
-    const paths = [...named, ...below.flat()].sort()
+    const below = await Promise.all(watched.map(path => sourcesBelow(resolve(folder, path), isIgnored)))
+    const paths = [...named, ...below.flat()].filter(path => !isIgnored(path)).sort()
     const describe = (path: string): Promise<string> =>
       stat(path).then(
         ({ ino, size, mtimeMs }) => [path, ino, size, mtimeMs].join(),
@@ -42,7 +44,23 @@ export async function sourcesOf(
   return { version: await readVersion(), readVersion }
 }
 
-async function sourcesBelow(folder: string): Promise<string[]> {
+/** A pattern starts at the folder, and also covers everything below what it matches. */
+async function matcherOf(patterns: readonly string[], folder: string): Promise<(path: string) => boolean> {
+  if (patterns.length === 0) return () => false
+  const { default: picomatch } = await import('picomatch')
+  const relativeOf = (path: string): string =>
+    relative(folder, resolve(folder, path)).replaceAll(sep, '/') || '.'
+  // The folder itself may be named through a link, or by its real path.
+  const globs = patterns.map(pattern => relativeOf(movePath(pattern, realPathOf(folder), folder)))
+  const matches = picomatch(
+    globs.flatMap(glob => (glob === '.' ? '**' : [glob, `${glob}/**`])),
+    { dot: true },
+  )
+  return path => matches(relativeOf(path))
+}
+
+async function sourcesBelow(folder: string, isIgnored: (path: string) => boolean): Promise<string[]> {
+  if (isIgnored(folder)) return []
   const entries = await readdir(folder, { withFileTypes: true }).catch(() => undefined)
   // A watched path may be a file.
   if (entries === undefined) return [folder]
@@ -50,7 +68,7 @@ async function sourcesBelow(folder: string): Promise<string[]> {
     .filter(({ name }) => !IGNORED.test(name))
     .map(async entry => {
       const path = join(folder, entry.name)
-      return entry.isDirectory() ? sourcesBelow(path) : SOURCE.test(entry.name) ? [path] : []
+      return entry.isDirectory() ? sourcesBelow(path, isIgnored) : SOURCE.test(entry.name) ? [path] : []
     })
   return (await Promise.all(found)).flat()
 }

@@ -1,0 +1,116 @@
+// Serves one `restart` command on this host. `file-session.ts` has the protocol.
+
+import { messageOf, UsageError } from '@conclave/core'
+import type { FileService } from '../../agents/file-session.ts'
+import { callerVariablesOf, describeDifference, type Variables } from '../../ecosystem/caller-variables.ts'
+import type { PlannedApp } from '../../ecosystem/ecosystem.ts'
+import { publicPortOf, type FileChanges } from '../../ecosystem/file-changes.ts'
+import { describeRemoved, joinOutcomes, type FileApps } from './file-apps.ts'
+
+interface Planned {
+  readonly changes: FileChanges
+  readonly prunes: boolean
+  readonly variables: Variables
+  /** The apps as they ran before. */
+  readonly before: readonly PlannedApp[]
+}
+
+/** `closed` aborts when the caller has gone. */
+export function fileServiceOf(apps: FileApps, closed: AbortSignal): FileService {
+  const { file, environment: ownEnvironment } = apps.parts.source
+  const layOver = (given: Variables): Variables => ({
+    ...apps.variables,
+    ...callerVariablesOf(given, apps.apps),
+  })
+  const appsWith = (variables: Variables): Promise<readonly PlannedApp[]> =>
+    apps.read(variables).then(
+      ecosystem => ecosystem.apps,
+      () => [],
+    )
+  let planned: Planned | undefined
+  closed.addEventListener('abort', () => {
+    if (planned !== undefined) apps.staged = undefined
+  })
+  return {
+    async compare({ name, variables }) {
+      const both = await Promise.all([apps.variables, layOver(variables)].map(appsWith))
+      const [own, callers] = both.map(list => list.filter(app => app.name === name))
+      const difference = callers!.length === 0 ? undefined : describeDifference(own!, callers!)
+      if (difference === undefined) return []
+      return [
+        `this restart ignores your shell's variables, which would change ${difference}; '${apps.command}' applies them`,
+      ]
+    },
+
+    async plan({ variables: given, prunes, environment = ownEnvironment }) {
+      if (environment !== ownEnvironment)
+        throw new UsageError(
+          `the agent of ${file} runs ${ownEnvironment === undefined ? 'without --env' : `with --env ${ownEnvironment}`}; another --env needs 'conclave down' and 'conclave up'`,
+        )
+      const variables = layOver(given)
+      const [present, afterReboot] = await Promise.all([apps.read(variables), appsWith({})])
+      const changes = await apps.check(present)
+      if (apps.staged !== undefined) throw new Error(`another restart is applying ${file}`)
+      if (closed.aborted) throw new Error(messageOf(closed.reason))
+      planned = { changes, prunes, variables, before: apps.apps }
+      apps.staged = variables
+      const forgotten = describeDifference(afterReboot, present.apps)
+      const reboot = `a reboot or a new agent forgets the variables of your shell, which set ${forgotten}; keep them in an --env-file, or in the unit's file of variables`
+      return {
+        apps: present.apps.map(app => ({
+          name: app.name,
+          instances: app.settings.nodes,
+          isKept: changes.kept.includes(app),
+        })),
+        removed: changes.removed.map(({ name }) => name),
+        warnings: [
+          ...present.warnings.filter(warning => !apps.parts.warnings.includes(warning)),
+          ...(forgotten === undefined ? [] : [reboot]),
+          ...describeStops(planned, apps.command),
+        ],
+      }
+    },
+
+    async start() {
+      const { changes, prunes, variables } = planned!
+      const outcome = await apps.start(changes, prunes)
+      if (outcome.failures.length === 0 && changes.added.length + changes.replaced.length > 0)
+        apps.variables = variables
+      return outcome
+    },
+
+    async finish() {
+      const { changes, prunes, before } = planned!
+      const scaled = apps.runs.filter(({ app }) =>
+        before.some(({ name, settings }) => name === app.name && settings.nodes !== app.settings.nodes),
+      )
+      const scaling = await apps.judge(
+        scaled.filter(({ app }) => changes.kept.some(({ name }) => name === app.name)),
+      )
+      const pruning = await apps.end(prunes && scaling.failures.length === 0 ? changes.removed : [])
+      const warnings = apps.runs.flatMap(({ unreachable }) => unreachable ?? [])
+      return { ...joinOutcomes([scaling, pruning]), warnings }
+    },
+  }
+}
+
+/** Names the apps that have left the file, and the ports that will close. */
+function describeStops(
+  { changes: { replaced, removed }, prunes, before }: Planned,
+  command: string,
+): readonly string[] {
+  const closing = (name: string): string => {
+    const port = publicPortOf(before.find(app => app.name === name)!)
+    return port === undefined ? '' : `, which closes port ${port}`
+  }
+  return [
+    ...replaced.map(
+      ({ name }) =>
+        `the changed ports of ${name} need a new agent, so its replicas stop first${closing(name)}`,
+    ),
+    ...removed.flatMap(({ name }) => {
+      if (!prunes) return describeRemoved(name, command)
+      return closing(name) === '' ? [] : `${name} will end${closing(name)}`
+    }),
+  ]
+}

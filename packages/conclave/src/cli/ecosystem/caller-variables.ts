@@ -1,0 +1,84 @@
+// `restart FILE` evaluates the file with its caller's variables on top of the agent's. Messages name variables, but never show a value.
+
+import { isDeepStrictEqual } from 'node:util'
+import { codeOf, messageOf, UsageError } from '@conclave/core'
+import type { PlannedApp } from './ecosystem.ts'
+import { loadFile, type LoadedFile, type Surroundings } from './load-file.ts'
+
+export type Variables = Readonly<Record<string, string>>
+
+/** The caller's own settings, and what a shell or Node.js maintains for each process. */
+const WITHHELD = /^(CONCLAVE_.*|NODE_CHANNEL_.*|PWD|OLDPWD|SHLVL|_)$/i
+/** A shorter value, such as `1`, would match all over a message. */
+const MIN_HIDDEN_CHARS = 4
+const MAX_LISTED_NAMES = 10
+
+/**
+ * Returns the variables of a caller that count. A caller inside a replica has inherited what the agent gave to one of the
+ * `apps`. Those variables do not count, or else the file would read a replica's `PORT` or an outdated secret.
+ */
+export function callerVariablesOf(given: Variables, apps: readonly PlannedApp[]): Variables {
+  const isReplica = given['CONCLAVE_COPY'] !== undefined
+  const isInherited = (name: string, value: string): boolean =>
+    (name === 'PORT' && value === given['CONCLAVE_PORT']) ||
+    process.env[name] === value ||
+    apps.some(
+      ({ recipe: { variables, conventions } }) =>
+        variables[name] === value ||
+        [conventions.instanceVariable, conventions.incrementedVariable].includes(name),
+    )
+  return Object.fromEntries(
+    Object.entries(given).filter(
+      ([name, value]) => !WITHHELD.test(name) && !(isReplica && isInherited(name, value)),
+    ),
+  )
+}
+
+/** Like `loadFile`. */
+export async function loadWithVariables(
+  path: string,
+  { cwd, env }: Surroundings,
+  given: Variables,
+): Promise<LoadedFile> {
+  const changed = Object.entries(given).filter(([name, value]) => env[name] !== value)
+  if (changed.length === 0) return loadFile(path, { cwd, env })
+  const [loaded, alone] = await Promise.all([
+    loadFile(path, { cwd, env: { ...env, ...given } }).catch((error: unknown) => {
+      throw codeOf(error) === 'USAGE' ? new UsageError(withoutValues(messageOf(error), path, changed)) : error
+    }),
+    loadFile(path, { cwd, env }).catch(() => undefined),
+  ])
+  // dotenv skips a variable that the caller has set. The apps still need that variable, and the agent lacks it.
+  const skipped = changed.filter(([name]) => alone?.variables[name] !== undefined)
+  return { value: loaded.value, variables: { ...Object.fromEntries(skipped), ...loaded.variables } }
+}
+
+/** The file's own error message may quote a variable. */
+function withoutValues(
+  message: string,
+  path: string,
+  variables: readonly (readonly [string, string])[],
+): string {
+  const start = message.startsWith(path) ? path : ''
+  return (
+    start +
+    variables
+      .filter(([, value]) => value.length >= MIN_HIDDEN_CHARS)
+      .sort(([, a], [, b]) => b.length - a.length)
+      .reduce((text, [name, value]) => text.replaceAll(value, () => `$${name}`), message.slice(start.length))
+  )
+}
+
+/** Names what differs between two evaluations of a file, such as `API_KEY of web`. Returns `undefined` if they are equal. */
+export function describeDifference(a: readonly PlannedApp[], b: readonly PlannedApp[]): string | undefined {
+  const parts = [...new Set([...a, ...b].map(({ name }) => name))].flatMap(name => {
+    const [one, other] = [a, b].map(apps => apps.find(app => app.name === name))
+    if (one === undefined || other === undefined) return `the app ${name}`
+    const [before, after] = [one.recipe.variables, other.recipe.variables]
+    const names = Object.keys({ ...before, ...after }).filter(each => before[each] !== after[each])
+    if (names.length > 0) return names.map(each => `${each} of ${name}`)
+    return isDeepStrictEqual(one, other) ? [] : `the settings of ${name}`
+  })
+  const more = parts.length > MAX_LISTED_NAMES ? ` and ${parts.length - MAX_LISTED_NAMES} more` : ''
+  return parts.length === 0 ? undefined : parts.slice(0, MAX_LISTED_NAMES).join(', ') + more
+}

@@ -1,0 +1,99 @@
+// Compares the apps that run with those of the edited file.
+
+import { isDeepStrictEqual } from 'node:util'
+import type { PlannedApp } from './ecosystem.ts'
+
+export interface FileChanges {
+  readonly added: readonly PlannedApp[]
+  /** These apps keep their agent, and get a rolling restart. */
+  readonly kept: readonly PlannedApp[]
+  /** These apps need a new agent, so their replicas stop first. */
+  readonly replaced: readonly PlannedApp[]
+  /** These apps run, but have left the file. */
+  readonly removed: readonly PlannedApp[]
+}
+
+/** An agent takes these settings only at its start. */
+const FIXED = [
+  'listen',
+  'trustProxy',
+  'maxPending',
+  'maxConnections',
+  'idleTimeout',
+  'connectedPath',
+  'port',
+  'rollback',
+] as const
+const CONNECT = 'CONCLAVE_CONNECT'
+
+const NAMES_IN_FILE: Readonly<Record<string, string>> = {
+  nodes: 'instances',
+  listen: 'PORT or conclave.listen',
+  watch: 'watch',
+  ignoreWatch: 'ignore_watch',
+  logs: 'logging',
+  maxMemory: 'max_memory_restart',
+  drainTimeout: 'kill_timeout',
+  startTimeout: 'listen_timeout or conclave.startTimeout',
+  [CONNECT]: CONNECT,
+}
+
+export function changesOf(running: readonly PlannedApp[], next: readonly PlannedApp[]): FileChanges {
+  const runningAs = ({ name }: PlannedApp): PlannedApp | undefined => running.find(app => app.name === name)
+  const known = next.filter(runningAs)
+  return {
+    added: next.filter(app => !runningAs(app)),
+    kept: known.filter(app => !needsNewAgent(runningAs(app)!, app)),
+    replaced: known.filter(app => needsNewAgent(runningAs(app)!, app)),
+    removed: running.filter(({ name }) => !next.some(app => app.name === name)),
+  }
+}
+
+/** An unchanged stable port must stay open, so its app keeps the agent, whatever else has changed. */
+export function needsNewAgent(running: PlannedApp, next: PlannedApp): boolean {
+  const changed = changedSettings(running, next)
+  return changed.includes('listen') || (running.settings.listen === undefined && changed.some(isFixed))
+}
+
+/** Returns the app as its running agent can follow it. */
+export function withFixedSettings(running: PlannedApp, next: PlannedApp): PlannedApp {
+  const fixed = Object.fromEntries(FIXED.map(name => [name, running.settings[name]]))
+  return { ...next, settings: { ...next.settings, ...fixed } }
+}
+
+/** Returns one warning for each edit that a restart leaves out. `command` applies the file on this host. */
+export function describeSkippedEdits(
+  running: PlannedApp,
+  next: PlannedApp,
+  { command, isApplying }: { readonly command: string; readonly isApplying: boolean },
+): readonly string[] {
+  const isReplaced = needsNewAgent(running, next)
+  return changedSettings(running, next)
+    .filter(name => !isApplying || isFixed(name) || name === CONNECT)
+    .map(name => {
+      const needsDown = name === CONNECT || (isFixed(name) && !isReplaced)
+      const advice = needsDown
+        ? "a new agent: run 'conclave down', and 'conclave up' again"
+        : `'${command}' on that host`
+      return `the changed ${NAMES_IN_FILE[name] ?? `conclave.${name}`} of ${running.name} needs ${advice}`
+    })
+}
+
+/** The port that clients know, if the file names it. */
+export function publicPortOf({ settings, recipe }: PlannedApp): number | undefined {
+  const own = recipe.conventions.port === 'own' ? Number(recipe.variables['PORT']) : undefined
+  return settings.listen?.port ?? (own || undefined)
+}
+
+function isFixed(name: string): boolean {
+  return FIXED.some(each => each === name)
+}
+
+function changedSettings(a: PlannedApp, b: PlannedApp): readonly string[] {
+  const valuesOf = ({ settings, recipe }: PlannedApp): Record<string, unknown> => ({
+    ...settings,
+    [CONNECT]: recipe.variables[CONNECT],
+  })
+  const [before, after] = [valuesOf(a), valuesOf(b)]
+  return Object.keys({ ...before, ...after }).filter(name => !isDeepStrictEqual(before[name], after[name]))
+}
