@@ -148,6 +148,20 @@ test("apply - the caller's variables reach the file, and no message or znode", {
   expect([...texts, ...files, (await ok('status --json')).stdout].join('\n')).not.toContain('secret-')
 })
 
+test('apply - a variable that the shell repeats does not hide a later edit of its file', async () => {
+  const port = await freePort()
+  const { ok, write } = openHome({
+    ...SOURCES,
+    'shop/.env': 'API_KEY=one',
+    [FILE]: fromShell(web(port, 'shell')),
+  })
+  await ok(`${UP} --env-file .env`)
+  expect((await ok(APPLY, 'shop', { API_KEY: 'one' })).stderr).not.toContain('reboot')
+  write({ 'shop/.env': 'API_KEY=two' })
+  await ok(APPLY)
+  expect(await ask(port)).toBe('two')
+})
+
 /** `/deploy` runs a command, as a webhook does, and answers with its pid. The version `stuck` never becomes ready. */
 const HOOKED = `require('http').createServer((request, response) => {
   if (request.url !== '/deploy') return response.end(process.env.VERSION)
@@ -177,7 +191,7 @@ test.each([
     async () => {
       const { stdout } = await ok('status')
       expect(stdout).not.toMatch(/has (replaced|rolled back)/)
-      expect(stdout.match(/release shop \(restart/g)).toHaveLength(restarted)
+      return expect(stdout.match(/release shop \(restart/g)).toHaveLength(restarted)
     },
     { everyMs: 1_000 },
   )

@@ -34,13 +34,18 @@ export function callerVariablesOf(given: Variables, apps: readonly PlannedApp[])
   )
 }
 
+/** Returns the variables that `present` lacks, or has with another value. */
+export function changedVariables(given: Variables, present: NodeJS.ProcessEnv): Variables {
+  return Object.fromEntries(Object.entries(given).filter(([name, value]) => present[name] !== value))
+}
+
 /** Like `loadFile`. */
 export async function loadWithVariables(
   path: string,
   { cwd, env }: Surroundings,
   given: Variables,
 ): Promise<LoadedFile> {
-  const changed = Object.entries(given).filter(([name, value]) => env[name] !== value)
+  const changed = Object.entries(changedVariables(given, env))
   if (changed.length === 0) return loadFile(path, { cwd, env })
   const [loaded, alone] = await Promise.all([
     loadFile(path, { cwd, env: { ...env, ...given } }).catch((error: unknown) => {

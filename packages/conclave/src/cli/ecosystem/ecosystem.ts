@@ -41,6 +41,8 @@ export interface PlannedApp {
 export interface Ecosystem {
   readonly apps: readonly PlannedApp[]
   readonly warnings: readonly string[]
+  /** The environment after the evaluation, including what the file has set itself. */
+  readonly variables: NodeJS.ProcessEnv
 }
 
 /** Throws `UsageError` with the file's name. See `RecipeSource.read` for `relocate`. */
@@ -102,6 +104,7 @@ export async function readEcosystem(
       obstacle: command.obstacle,
       advice: ports.advice,
     })),
+    variables: { ...process.env, ...fileVariables, ...loaded.variables },
     warnings: [
       ...describeIgnoredKeys(ignored, file),
       ...describeIgnoredVariables(name =>

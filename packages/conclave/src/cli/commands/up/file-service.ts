@@ -2,7 +2,12 @@
 
 import { messageOf, UsageError } from '@conclave/core'
 import type { FileService } from '../../agents/file-session.ts'
-import { callerVariablesOf, describeDifference, type Variables } from '../../ecosystem/caller-variables.ts'
+import {
+  callerVariablesOf,
+  changedVariables,
+  describeDifference,
+  type Variables,
+} from '../../ecosystem/caller-variables.ts'
 import type { PlannedApp } from '../../ecosystem/ecosystem.ts'
 import { publicPortOf, type FileChanges } from '../../ecosystem/file-changes.ts'
 import { describeRemoved, joinOutcomes, type FileApps } from './file-apps.ts'
@@ -33,6 +38,8 @@ export function fileServiceOf(apps: FileApps, closed: AbortSignal): FileService 
   })
   return {
     async compare({ name, variables }) {
+      const changed = changedVariables(layOver(variables), { ...process.env, ...apps.variables })
+      if (Object.keys(changed).length === 0) return []
       const both = await Promise.all([apps.variables, layOver(variables)].map(appsWith))
       const [own, callers] = both.map(list => list.filter(app => app.name === name))
       const difference = callers!.length === 0 ? undefined : describeDifference(own!, callers!)
@@ -47,14 +54,16 @@ export function fileServiceOf(apps: FileApps, closed: AbortSignal): FileService 
         throw new UsageError(
           `the agent of ${file} runs ${ownEnvironment === undefined ? 'without --env' : `with --env ${ownEnvironment}`}; another --env needs 'conclave down' and 'conclave up'`,
         )
-      const variables = layOver(given)
-      const [present, afterReboot] = await Promise.all([apps.read(variables), appsWith({})])
+      const afterReboot = await apps.read({}).catch(() => undefined)
+      // The agent keeps no variable that it has anyway, because that variable would hide a later edit of a .env file.
+      const variables = changedVariables(layOver(given), afterReboot?.variables ?? process.env)
+      const present = (Object.keys(variables).length === 0 && afterReboot) || (await apps.read(variables))
       const changes = await apps.check(present)
       if (apps.staged !== undefined) throw new Error(`another restart is applying ${file}`)
       if (closed.aborted) throw new Error(messageOf(closed.reason))
       planned = { changes, prunes, variables, before: apps.apps }
       apps.staged = variables
-      const forgotten = describeDifference(afterReboot, present.apps)
+      const forgotten = describeDifference(afterReboot?.apps ?? [], present.apps)
       const reboot = `a reboot or a new agent forgets the variables of your shell, which set ${forgotten}; keep them in an --env-file, or in the unit's file of variables`
       return {
         apps: present.apps.map(app => ({
