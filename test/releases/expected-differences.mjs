@@ -7,7 +7,20 @@
  *
  * @type {readonly (readonly [string, string])[]}
  */
-export const REWORDED_TEXTS = []
+export const REWORDED_TEXTS = [
+  ['the changed instances of web needs a new agent', 'the changed instances of web needs'],
+]
 
 /** @type {readonly { file: string, test: string, reason: string, mayPass?: true }[]} */
-export const EXPECTED_DIFFERENCES = []
+export const EXPECTED_DIFFERENCES = [
+  {
+    file: 'test/conclave/ecosystem/operate.test.ts',
+    test: 'operate - stop and start reach all hosts through a hub, and need an operator',
+    reason: '`restart all` restarts every program, instead of being refused.',
+  },
+  {
+    file: 'test/conclave/ecosystem/operate.test.ts',
+    test: 'operate - restart ecosystem.config.js gets a useful answer',
+    reason: '`restart FILE` applies the file, instead of being refused.',
+  },
+]
