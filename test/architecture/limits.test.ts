@@ -101,7 +101,9 @@ const ROWS: Readonly<Record<string, readonly Source[]>> = {
   'output that `logs` keeps per replica; of its last crash': ['PLACE', 'CRASH'].map(
     name => `conclave/cli/agents/output-memory MAX_${name}_BYTES`,
   ),
-  'log of a detached agent': ['conclave/cli/agents/agent-log MAX_LOG_BYTES'],
+  'log of a detached agent, and of each of its programs': ['conclave/cli/agents/agent-log MAX_LOG_BYTES'],
+  'output that waits for a log file': ['conclave/cli/agents/log-writer MAX_WAITING_BYTES'],
+  'disk space that the logs of apps leave free': ['conclave/cli/agents/log-writer RESERVE_BYTES'],
   'queues that an agent judges separately': ['supervisor/machines/traffic-meter MAX_QUEUES'],
   'pending requests per replica': [`${PORT} maxPendingRequests`],
   'connections to a stable port': [`${PORT} maxConnections`],
