@@ -57,7 +57,8 @@ test('apply - adds, scales, restarts and prunes, while the port stays open', { t
     ])
 
     write({ [FILE]: fileOf(...edited) })
-    const { stderr } = await ok(APPLY)
+    const { stderr } = await ok(`${APPLY} --bake 100ms`)
+    expect(stderr).toContain('The release is committed')
     expect(stderr).toContain(
       "old has left the file, and keeps running; 'conclave restart ecosystem.config.js --prune' ends it",
     )
