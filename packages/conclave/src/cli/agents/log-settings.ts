@@ -27,7 +27,10 @@ const MONTHS = 'January February March April May June July August September Octo
 )
 const DAYS = 'Sunday Monday Tuesday Wednesday Thursday Friday Saturday'.split(' ')
 
-export function pathsOf(settings: LogSettings, { place, isError }: ReplicaLines): readonly string[] {
+export function pathsOf(
+  settings: LogSettings,
+  { place, isError }: Pick<ReplicaLines, 'place' | 'isError'>,
+): readonly string[] {
   const paths = [isError ? settings.errorFile : settings.outFile, settings.combinedFile]
   return [...new Set(paths.filter(path => path !== undefined))].map(path =>
     settings.numbersFiles ? path.replace(/(-\d+)?\.log$/, `-${place}.log`) : path,

@@ -44,6 +44,10 @@ export class ProgramOutput {
   readonly tap: NonNullable<AgentSettings['tapOutput']> = ({ place, pid }) => {
     const keep = this.memory.onStart(place, pid, nodeClock.wallMs())
     const { writer, onOutput } = this.#parts
+    // The files exist before the first line, so that `tail -f` and logrotate find them.
+    for (const isError of [false, true])
+      for (const path of pathsOf(this.#settings, { place, isError }))
+        writer.append({ path, appFolder: this.#appFolder }, '')
     return (labelled, { plain, isError }) => {
       keep(labelled)
       onOutput?.(labelled.length)
