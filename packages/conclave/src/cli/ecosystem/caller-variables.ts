@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { codeOf, messageOf, UsageError } from '@conclave/core'
-import type { PlannedApp } from './ecosystem.ts'
+import type { PlannedApp } from './planned-app.ts'
 import { loadFile, type LoadedFile, type Surroundings } from './load-file.ts'
 
 export type Variables = Readonly<Record<string, string>>

@@ -1,5 +1,4 @@
 import { dirname } from 'node:path'
-import type { Recipe } from '@conclave/cluster'
 import { isRecord, movePath, realPathOf, UsageError } from '@conclave/core'
 import type { Option } from 'commander'
 import { readEnvFiles, relocated } from '../input/env-file.ts'
@@ -9,6 +8,7 @@ import { appOf, namesOf, textsOf, type App, type FileContext } from './app.ts'
 import { loadWithVariables, type Variables } from './caller-variables.ts'
 import { planWithCamelKeys } from './camel-keys.ts'
 import { describeIgnoredKeys, describeIgnoredVariables } from './differences.ts'
+import type { PlannedApp } from './planned-app.ts'
 
 export interface EcosystemOptions {
   /** All paths are absolute, with their links unresolved. */
@@ -24,18 +24,6 @@ export interface EcosystemOptions {
   readonly callerVariables?: Variables | undefined
   /** An agent rereads the file, so an app of `only` may have left it. */
   readonly isRunning?: boolean | undefined
-}
-
-export interface PlannedApp {
-  readonly name: string
-  readonly recipe: Recipe & {
-    readonly [Key in 'command' | 'folder' | 'conventions']-?: NonNullable<Recipe[Key]>
-  }
-  readonly settings: App['settings']
-  /** Why it cannot start now. */
-  readonly obstacle: string | undefined
-  /** See `PortPlan.advice`. */
-  readonly advice: string | undefined
 }
 
 export interface Ecosystem {

@@ -1,7 +1,7 @@
 // Compares the apps that run with those of the edited file.
 
 import { isDeepStrictEqual } from 'node:util'
-import type { PlannedApp } from './ecosystem.ts'
+import type { PlannedApp } from './planned-app.ts'
 
 export interface FileChanges {
   readonly added: readonly PlannedApp[]

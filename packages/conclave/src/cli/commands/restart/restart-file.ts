@@ -153,7 +153,7 @@ function restartsOf(
     ...plans.flatMap(({ removed }) => removed),
   ])
   const others = new Set(agents.map(({ program }) => program).filter(name => !known.has(name)))
-  return [...ofFile, ...[...others].sort().map(name => ({ name }))]
+  return [...ofFile, ...[...others].map(name => ({ name }))]
 }
 
 /** Throws if an app has not started. */

@@ -10,12 +10,8 @@ import type { Outcome } from '../../agents/file-session.ts'
 import type { LocalPresence } from '../../agents/local-presence.ts'
 import { areSameServers, serversNameOf } from '../../agents/servers-name.ts'
 import type { Variables } from '../../ecosystem/caller-variables.ts'
-import {
-  readEcosystem,
-  type Ecosystem,
-  type EcosystemOptions,
-  type PlannedApp,
-} from '../../ecosystem/ecosystem.ts'
+import { readEcosystem, type Ecosystem, type EcosystemOptions } from '../../ecosystem/ecosystem.ts'
+import type { PlannedApp } from '../../ecosystem/planned-app.ts'
 import {
   changesOf,
   describeSkippedEdits,

@@ -8,7 +8,7 @@ import {
   describeDifference,
   type Variables,
 } from '../../ecosystem/caller-variables.ts'
-import type { PlannedApp } from '../../ecosystem/ecosystem.ts'
+import type { PlannedApp } from '../../ecosystem/planned-app.ts'
 import { publicPortOf, type FileChanges } from '../../ecosystem/file-changes.ts'
 import { describeRemoved, joinOutcomes, type FileApps } from './file-apps.ts'
 

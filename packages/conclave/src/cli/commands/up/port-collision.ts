@@ -1,4 +1,4 @@
-import type { PlannedApp } from '../../ecosystem/ecosystem.ts'
+import type { PlannedApp } from '../../ecosystem/planned-app.ts'
 
 /** How Node.js, Bun, Python, Go, Java and Windows report a taken port. */
 const COLLISION = /EADDRINUSE|address (is )?already in use|only one usage of each socket address/i
