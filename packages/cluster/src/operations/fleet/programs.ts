@@ -88,6 +88,8 @@ function stoppedState(agents: readonly ListedAgent[]): Partial<ProgramInfo> {
   return {
     isStopped: true,
     desired: 0,
+    traffic: undefined,
+    warning: undefined,
     // The agents sample the usage only every few seconds.
     ...(agents.every(({ copies }) => copies.every(({ pid }) => pid === undefined)) && {
       memoryBytes: undefined,
