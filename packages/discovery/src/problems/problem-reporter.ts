@@ -46,8 +46,8 @@ export class ProblemReporter implements CallObserver {
     this.#step({ type: 'called', callee: calleeOf(address), nowMs: this.#zk.platform.clock.nowMs() })
   }
 
-  onResponse(address: Address, { status, headers }: Response): void {
-    const isDeclined = status === 503 && headers?.has(NOT_LEADER_HEADER)
+  onResponse(address: Address, response: Response): void {
+    const isDeclined = response.status === 503 && response.headers?.has(NOT_LEADER_HEADER)
     this.#step({ type: isDeclined ? 'declined' : 'answered', callee: calleeOf(address) })
   }
 

@@ -22,7 +22,7 @@ const MEMBERS = [
   'window',
 ]
 
-/** Returns the options as own properties. */
+/** Returns a copy with the options as own properties. */
 export function membersOf<Init extends RequestInit>(given: Init): Init {
   const init = { ...given } as Record<string, unknown>
   for (const name of MEMBERS) {
@@ -33,12 +33,22 @@ export function membersOf<Init extends RequestInit>(given: Init): Init {
   return init as Init
 }
 
-/** Headers and body keep their form, because a custom `fetch` may rely on it. */
-export function snapshotOf<Init extends RequestInit>(given: Init): Init {
-  const init = membersOf(given) as Record<string, unknown>
+/** Replaces the headers and the body with copies. They keep their form, because a custom `fetch` may rely on it. */
+export function snapshotContent(options: RequestInit): void {
+  const init = options as Record<string, unknown>
   if (isObject(init['headers'])) init['headers'] = copyHeaders(init['headers'])
   if (isObject(init['body'])) init['body'] = copyBody(init['body'])
-  return init as Init
+}
+
+/** `name` must be in lower case. */
+export function hasHeader(headers: RequestInit['headers'], name: string): boolean {
+  if (headers === undefined) return false
+  if (!isHeaderRecord(headers)) return new Headers(headers).has(name)
+  return Object.keys(headers).some(each => each.toLowerCase() === name)
+}
+
+export function isHeaderRecord(headers: unknown): headers is Readonly<Record<string, unknown>> {
+  return isObject(headers) && !(Symbol.iterator in headers)
 }
 
 export function isStream(body: unknown): boolean {
@@ -46,9 +56,9 @@ export function isStream(body: unknown): boolean {
 }
 
 function copyHeaders(headers: object): object {
+  if (!(Symbol.iterator in headers)) return { ...headers }
   if (headers instanceof Headers) return new Headers(headers)
   if (types.isMap(headers)) return new Map(headers)
-  if (!(Symbol.iterator in headers)) return { ...headers }
   // An iterator yields its pairs only once.
   if (Array.isArray(headers) || 'next' in headers)
     return Array.from(headers as Iterable<unknown>, pair => (Array.isArray(pair) ? pair.slice() : pair))

@@ -7,10 +7,6 @@ import type { Attempt, ServiceRequest } from './service-request.ts'
 /** The part of a `ServiceProvider` that chooses instances. */
 interface Chooser {
   readonly current: readonly ServiceInstance[]
-  pick(options: {
-    readonly key: string | undefined
-    readonly except: ReadonlySet<string>
-  }): ServiceInstance | undefined
   reportSuccess(instance: ServiceInstance): void
   reportFailure(instance: ServiceInstance): void
 }
@@ -18,6 +14,8 @@ interface Chooser {
 export interface RequestContext {
   readonly serviceName: string
   readonly provider: Chooser
+  /** Like `ServiceProvider.pick`, but returns the provider's own record, which must not reach the program. */
+  readonly pick: (key: string | undefined, except: ReadonlySet<string>) => ServiceInstance | undefined
   /** Whether the provider has dropped the instance, although it has announced no departure. */
   readonly isLost: (instance: ServiceInstance) => boolean
   /** See `FailureMemory.holdTrial`. */
@@ -46,16 +44,16 @@ const TRIAL_CONNECT_TIMEOUT_MS = 1_500
 
 /** Sends a request to an instance. After a failure, retries on other instances as long as a retry is safe. */
 export async function fetchFromService(
-  { serviceName, provider, isLost, holdTrial, reportUnresponsive, watchUnreachable }: RequestContext,
+  { serviceName, provider, pick, isLost, holdTrial, reportUnresponsive, watchUnreachable }: RequestContext,
   request: ServiceRequest,
 ): Promise<Response> {
   const tried = new Set<string>()
   // Other libraries announce no departure, so a lost instance may still answer. Without an alternative, the request waits.
   const hasAlternative = (): boolean => request.mayRepeat && provider.current.some(({ id }) => !tried.has(id))
   let attempt: Attempt | undefined
-  request.signal?.throwIfAborted()
+  request.throwIfAborted()
   do {
-    const instance = provider.pick({ key: request.key, except: tried })
+    const instance = pick(request.key, tried)
     if (instance === undefined) break
     tried.add(instance.id)
     attempt?.response?.body?.cancel().catch(() => {})
@@ -75,7 +73,7 @@ export async function fetchFromService(
     }
     if (response !== undefined) provider.reportFailure(instance)
     else if (fault !== 'response') reportUnresponsive(instance, attempt.error)
-    request.signal?.throwIfAborted()
+    request.throwIfAborted()
   } while (request.mayRepeat)
   if (attempt === undefined) throw new ServiceUnavailableError(`no instance of ${serviceName} is up`)
   if (attempt.response !== undefined) return attempt.response

@@ -14,8 +14,9 @@ import { isUnreachable } from '../fetch-failure.ts'
 import type { ServiceInstance } from '../service-instance.ts'
 import { FailureMemory } from './failure-memory.ts'
 import { LossGuard } from './loss-guard.ts'
+import { membersOf } from './request-options.ts'
 import { fetchFromService, type RequestContext } from './service-fetch.ts'
-import { ServiceRequest, type ServiceRequestInit } from './service-request.ts'
+import { ServiceRequest, type Sender, type ServiceRequestInit } from './service-request.ts'
 import { applyStrategy, roundRobin, trust, type ProviderStrategy } from './strategies.ts'
 
 export interface ServiceProviderOptions extends ServiceCacheOptions {
@@ -73,7 +74,7 @@ export class ServiceProvider {
   readonly #cache: Cache
   readonly #strategy: ProviderStrategy
   readonly #tags: readonly string[]
-  readonly #fetch: typeof fetch
+  readonly #sender: Sender
   readonly #failures = new FailureMemory()
   readonly #guard: LossGuard
   readonly #service: NodeCache | undefined
@@ -95,7 +96,7 @@ export class ServiceProvider {
     this.#cache = cache
     this.#strategy = options.strategy ?? roundRobin()
     this.#tags = options.tags ?? []
-    this.#fetch = options.fetch ?? fetch
+    this.#sender = { clock: options.platform.clock, fetch: options.fetch ?? fetch }
     this.#guard = new LossGuard(options.keepLostMs ?? 60_000)
     this.#service = options.service
     this.#draining = options.draining
@@ -153,7 +154,11 @@ export class ServiceProvider {
   /** Chooses an instance, or `undefined` if there is none. */
   pick(options: PickOptions = {}): ServiceInstance | undefined {
     checkOptions('pick', options, PICK_OPTIONS)
-    const { key, except } = options
+    const chosen = this.#pick(options.key, options.except)
+    return chosen && this.#lend(chosen)
+  }
+
+  #pick(key: string | undefined, except: ReadonlySet<string> | undefined): ServiceInstance | undefined {
     if (!this.#isStarted) throw new UsageError(`start the provider of ${this.#serviceName} before you use it`)
     const nowMs = this.#nowMs()
     const offered = withoutNeedlessFallbacks(this.#offered)
@@ -162,7 +167,7 @@ export class ServiceProvider {
     if (usable.length === 0) return undefined
     const chosen = applyStrategy(this.#strategy, usable, { key, random: this.#platform.random })
     if (chosen !== undefined) this.#failures.chosen(chosen.id, nowMs)
-    return chosen && this.#lend(chosen)
+    return chosen
   }
 
   /** The instance could not serve a request. It is avoided for a while, and longer after each failure. */
@@ -182,14 +187,17 @@ export class ServiceProvider {
    * Rejects with `ServiceUnavailableError` if no instance answers.
    */
   async fetch(path: string, init: ServiceRequestInit = {}): Promise<Response> {
-    const transport = { clock: this.#platform.clock, fetch: this.#fetch }
-    return fetchFromService(requestContextOf(this), new ServiceRequest(transport, path, init ?? {}))
+    const request = new ServiceRequest(this.#sender, path, membersOf(init ?? {}))
+    // A subclass or a spy may have replaced `pick`.
+    const pick: RequestContext['pick'] = (key, except) => this.pick({ key, except })
+    return fetchFromService({ ...requestContextOf(this), pick }, request)
   }
 
   static {
     requestContextOf = provider => ({
       serviceName: provider.#serviceName,
       provider,
+      pick: (key, except) => provider.#pick(key, except),
       holdTrial: ({ id }) => provider.#failures.holdTrial(id, provider.#nowMs()),
       reportUnresponsive: ({ id }, error) => provider.#onUnresponsive(id, isUnreachable(error)),
       reportUnreachable: ({ id }) => provider.#onUnresponsive(id, true),

@@ -12,8 +12,10 @@ import {
 import { amended } from '../errors.ts'
 import { causeOf, reasonOf } from '../fetch-failure.ts'
 import type { ServiceInstance } from '../service-instance.ts'
+import { Cancellation } from './cancellation.ts'
 import { deliveryOf, faultOf, isRefusedOptions, type FailedFetch, type Fault } from './failure-rules.ts'
-import { isStream, snapshotOf } from './request-options.ts'
+import { fetchTransport, type Flight, type Transport } from './fetch-transport.ts'
+import { hasHeader, isStream, snapshotContent } from './request-options.ts'
 import { followWeakly } from './weak-follower.ts'
 import { WireWatch } from './wire-watch.ts'
 
@@ -41,16 +43,19 @@ export interface CallObserver {
   onResponse(address: Address, response: Response): void
 }
 
-export interface Transport {
+export interface Sender {
   readonly clock: Clock
   readonly fetch: typeof fetch
+  /** Default: `fetchTransport`. */
+  readonly transport?: Transport | undefined
   readonly observer?: CallObserver | undefined
 }
 
-/** Ends all attempts of one call. */
+/** The time limit of a whole call. Its owner calls `expire`. */
 export interface Deadline {
-  readonly signal: AbortSignal
   readonly timeoutMs: number
+  /** Whether it also ends the bodies of responses that have arrived. */
+  readonly coversBodies?: boolean | undefined
 }
 
 /** `wasSent`: the instance may have processed the request. */
@@ -78,24 +83,22 @@ const IDEMPOTENT_METHODS = new Set([...SAFE_METHODS, 'PUT', 'DELETE'])
 /** An instance must be lost at two checks in a row, because the news of a graceful departure can follow the removal. */
 const LOSS_CHECK_INTERVAL_MS = 250
 
-/** All links from the caller's signal are weak, and a response body must still obey that signal. */
-const signalsOfBodies = new WeakMap<object, unknown>()
-
 export class ServiceRequest {
   readonly key: string | undefined
-  /** Aborts with the caller's signal, or at the deadline. */
-  readonly signal: AbortSignal | undefined
   /** A stream can be sent only once. */
   readonly isStream: boolean
-  readonly #caller: AbortController | undefined
+  readonly #caller: Cancellation | undefined
+  /** Aborts with the caller's signal, or at the deadline. */
+  readonly #call: Cancellation
+  readonly #coversBodies: boolean
   readonly #isIdempotent: boolean
-  readonly #transport: Transport
+  readonly #sender: Sender
   readonly #path: string
   readonly #init: RequestInit
   readonly #attemptTimeoutMs: number | undefined
   /** The longest wait for one response. */
   readonly #limitMs: number | undefined
-  readonly #inFlight = new Set<WireWatch>()
+  readonly #inFlight = new Set<Flight>()
   #lastWire: WireWatch | undefined
   /** The finished attempts that count towards the limit. */
   #counted = 0
@@ -104,30 +107,35 @@ export class ServiceRequest {
   /** Whether another attempt would only repeat the work and its failure. */
   #isFutile = false
 
-  /** Throws `UsageError`. */
-  constructor(transport: Transport, path: string, given: ServiceRequestInit, deadline?: Deadline) {
+  /** Takes ownership of `options`, which must come from `membersOf`. Throws `UsageError`. */
+  constructor(sender: Sender, path: string, options: ServiceRequestInit, deadline?: Deadline) {
     if (typeof path !== 'string' || !path.startsWith('/'))
       throw new UsageError(`the path ${JSON.stringify(path)} must begin with a slash`)
-    const options = snapshotOf(given)
+    snapshotContent(options)
     const { key, isIdempotent = isIdempotentByItself(options), attemptTimeoutMs, ...init } = options
     // A redirect could deliver the request a second time.
     if (!isIdempotent) init.redirect ??= 'manual'
     this.key = key
     this.#caller = init.signal ? followWeakly(init.signal) : undefined
-    this.signal =
-      deadline === undefined ? this.#caller?.signal : either(deadline.signal, this.#caller?.signal)
+    this.#call = new Cancellation(this.#caller)
+    this.#coversBodies = deadline?.coversBodies === true
     this.isStream = isStream(init.body)
     this.#isIdempotent = isIdempotent
-    this.#transport = transport
+    this.#sender = sender
     this.#path = path
     this.#init = init
     this.#attemptTimeoutMs = attemptTimeoutMs
     this.#limitMs = deadline?.timeoutMs ?? attemptTimeoutMs
   }
 
+  /** Aborts with the caller's signal, or at the deadline. It is costly to create, so prefer `throwIfAborted`. */
+  get signal(): AbortSignal {
+    return this.#call.signal
+  }
+
   /** How many attempts an instance may have processed, or may be processing. */
   get deliveries(): number {
-    const open = [...this.#inFlight].filter(wire => wire.hasStarted !== false)
+    const open = [...this.#inFlight].filter(({ wire }) => wire.hasStarted !== false)
     return Math.max(this.#counted + open.length, this.#isInDoubt ? 1 : 0)
   }
 
@@ -158,7 +166,17 @@ export class ServiceRequest {
   }
 
   isAbortReason(error: unknown): boolean {
-    return this.#caller?.signal.aborted === true && error === this.#caller.signal.reason
+    return this.#caller?.isAborted === true && error === this.#caller.reason
+  }
+
+  throwIfAborted(): void {
+    this.#call.throwIfAborted()
+  }
+
+  /** Ends the call at its deadline. */
+  expire(error: TimeoutError): void {
+    this.#call.abort(error)
+    for (const { cancellation } of this.#inFlight) cancellation.abort(error)
   }
 
   /**
@@ -166,42 +184,59 @@ export class ServiceRequest {
    * response once `isLost` holds. `connectTimeoutMs` ends only an attempt that has certainly not been sent.
    */
   async send(address: Address, isLost: () => boolean, connectTimeoutMs?: number): Promise<Attempt> {
-    this.signal?.throwIfAborted()
-    const { clock, observer } = this.#transport
+    this.throwIfAborted()
+    const { clock, fetch, transport = fetchTransport, observer } = this.#sender
     const [url, startMs] = [urlOf(address, this.#path), clock.nowMs()]
     const wire = new WireWatch(this.#limitMs)
-    const giveUp = new AbortController()
+    const cancellation = new Cancellation(this.#coversBodies ? this.#call : this.#caller)
+    const flight = { fetch, wire, cancellation }
     this.#lastWire = wire
-    this.#inFlight.add(wire)
+    this.#inFlight.add(flight)
     observer?.onCall(address)
-    const connecting =
-      connectTimeoutMs === undefined
-        ? undefined
-        : clock.setTimer(connectTimeoutMs, () => {
-            if (wire.hasStarted === false)
-              giveUp.abort(new TimeoutError(`connecting to ${url}`, connectTimeoutMs))
-          })
+    const timers = this.#limit(flight, url, connectTimeoutMs)
+    if (this.#isIdempotent && !this.isStream) timers.push(abortOnLoss(clock, cancellation, isLost))
     try {
-      const response = await this.#fetch(url, wire, giveUp, isLost)
+      const response = await transport(url, this.#init, flight)
       observer?.onResponse(address, response)
       this.#counted++
       return { response, wasSent: true }
     } catch (error) {
-      const isAborted = giveUp.signal.aborted || this.signal?.aborted === true
-      const elapsedMs = clock.nowMs() - startMs
+      cancellation.detach()
       return this.#onFailure({
         error,
         url,
         init: this.#init,
         wire,
-        isAborted,
+        isAborted: cancellation.isAborted,
         isStream: this.isStream,
-        elapsedMs,
+        elapsedMs: clock.nowMs() - startMs,
       })
     } finally {
-      connecting?.cancel()
-      this.#inFlight.delete(wire)
+      for (const timer of timers) timer.cancel()
+      this.#inFlight.delete(flight)
     }
+  }
+
+  /** Starts the time limits of an attempt. */
+  #limit({ wire, cancellation }: Flight, url: string, connectTimeoutMs: number | undefined): Timer[] {
+    const { clock } = this.#sender
+    const timeoutMs = this.#attemptTimeoutMs
+    const timers: Timer[] = []
+    if (connectTimeoutMs !== undefined)
+      timers.push(
+        clock.setTimer(connectTimeoutMs, () => {
+          if (wire.hasStarted === false)
+            cancellation.abort(new TimeoutError(`connecting to ${url}`, connectTimeoutMs))
+        }),
+      )
+    if (timeoutMs !== undefined)
+      timers.push(
+        clock.setTimer(timeoutMs, () => {
+          const outcome = wire.hasStarted === false ? 'not-applied' : 'unknown'
+          cancellation.abort(new TimeoutError(`the request to ${url}`, timeoutMs, outcome))
+        }),
+      )
+    return timers
   }
 
   #onFailure(failure: FailedFetch): Attempt {
@@ -210,7 +245,7 @@ export class ServiceRequest {
     if (delivery === 'possible') this.#counted++
     this.#isInDoubt ||= delivery === 'unlikely'
     this.#isFutile ||= fault === 'response' || fault === 'limit'
-    if (isCancelled(this.signal)) throw error
+    if (isCancelled(this.#call)) throw error
     if (fault === 'request') throw invalidRequest(error, this.#counted > 0)
     return { error, fault, wasSent: delivery !== 'none' }
   }
@@ -221,54 +256,23 @@ export class ServiceRequest {
     if (this.#isIdempotent && this.isSafe) return true
     return redirects.length > 0 && redirects.every(status => status === 307 || status === 308)
   }
+}
 
-  async #fetch(
-    url: string,
-    wire: WireWatch,
-    giveUp: AbortController,
-    isLost: () => boolean,
-  ): Promise<Response> {
-    const { clock, fetch } = this.#transport
-    const timeoutMs = this.#attemptTimeoutMs
-    let timeout: Timer | undefined
-    let check: Timer | undefined
-    const checkSoon = (wasLost: boolean): void => {
-      check = clock.setTimer(LOSS_CHECK_INTERVAL_MS, () => {
-        const isLostNow = isLost()
-        if (wasLost && isLostNow) giveUp.abort(new Error('the instance was lost before it answered'))
-        else checkSoon(isLostNow)
-      })
-    }
-    if (this.#isIdempotent && !this.isStream) checkSoon(false)
-    if (timeoutMs !== undefined)
-      timeout = clock.setTimer(timeoutMs, () => {
-        const outcome = wire.hasStarted === false ? 'not-applied' : 'unknown'
-        giveUp.abort(new TimeoutError(`the request to ${url}`, timeoutMs, outcome))
-      })
-    try {
-      const signal = either(giveUp.signal, this.signal)
-      const response = await fetch(url, wire.attachTo({ ...this.#init, signal }, fetch !== globalThis.fetch))
-      signalsOfBodies.set(holderOf(response), [signal, this.signal, this.#caller])
-      return response
-    } finally {
-      timeout?.cancel()
-      check?.cancel()
-    }
+function abortOnLoss(clock: Clock, cancellation: Cancellation, isLost: () => boolean): Timer {
+  let wasLost = false
+  const check = (): void => {
+    const isLostNow = isLost()
+    if (wasLost && isLostNow) cancellation.abort(new Error('the instance was lost before it answered'))
+    else timer = clock.setTimer(LOSS_CHECK_INTERVAL_MS, check)
+    wasLost = isLostNow
   }
-}
-
-/** A body can outlive its response. A custom `fetch` may return any kind of body. */
-function holderOf(response: Response): object {
-  return (typeof response.body === 'object' && response.body) || response
-}
-
-function either(own: AbortSignal, other: AbortSignal | undefined): AbortSignal {
-  return other === undefined ? own : AbortSignal.any([own, other])
+  let timer = clock.setTimer(LOSS_CHECK_INTERVAL_MS, check)
+  return { cancel: () => timer.cancel() }
 }
 
 /** A timeout is no cancellation, because it counts against the instance. */
-function isCancelled(signal: AbortSignal | undefined): boolean {
-  return signal?.aborted === true && (signal.reason as Error | undefined)?.name !== 'TimeoutError'
+function isCancelled({ isAborted, reason }: Cancellation): boolean {
+  return isAborted && (reason as Error | undefined)?.name !== 'TimeoutError'
 }
 
 /** `fetch` reports some invalid requests only as "fetch failed". The class and the cause stay those of its error. */
@@ -293,5 +297,5 @@ function methodOf({ method = 'GET' }: RequestInit): string {
 }
 
 function isIdempotentByItself(init: RequestInit): boolean {
-  return IDEMPOTENT_METHODS.has(methodOf(init)) || new Headers(init.headers).has('idempotency-key')
+  return IDEMPOTENT_METHODS.has(methodOf(init)) || hasHeader(init.headers, 'idempotency-key')
 }

@@ -1,20 +1,22 @@
 // On Node.js 20, each call of `AbortSignal.any` leaves an entry in its sources for good. So a long-lived signal, such
 // as a shutdown signal, must not be a source of each request's signal.
 
-type Follower = WeakRef<AbortController>
+import { Cancellation } from './cancellation.ts'
+
+type Follower = WeakRef<Cancellation>
 
 const groups = new WeakMap<AbortSignal, FollowerGroup>()
 const collected = new FinalizationRegistry<readonly [FollowerGroup, Follower]>(([group, follower]) =>
   group.remove(follower),
 )
 
-/** Returns a controller that aborts with `source`, for as long as somebody holds that controller. `source` may be a polyfill's. */
-export function followWeakly(source: AbortSignal): AbortController {
-  const controller = new AbortController()
+/** The result aborts with `source`, for as long as somebody holds the result. `source` may be a polyfill's. */
+export function followWeakly(source: AbortSignal): Cancellation {
+  const cancellation = new Cancellation()
   if (!groups.has(source)) groups.set(source, new FollowerGroup(source))
-  if (source.aborted) controller.abort(source.reason)
-  else groups.get(source)!.add(controller)
-  return controller
+  if (source.aborted) cancellation.abort(source.reason)
+  else groups.get(source)!.add(cancellation)
+  return cancellation
 }
 
 /** The followers of one signal share a listener, so that Node.js warns of no leak. */
@@ -29,10 +31,10 @@ class FollowerGroup {
     this.#source = source
   }
 
-  add(controller: AbortController): void {
-    const follower = new WeakRef(controller)
+  add(cancellation: Cancellation): void {
+    const follower = new WeakRef(cancellation)
     if (this.#followers.add(follower).size === 1) this.#source.addEventListener('abort', this.#onAbort)
-    collected.register(controller, [this, follower])
+    collected.register(cancellation, [this, follower])
   }
 
   remove(follower: Follower): void {

@@ -75,7 +75,7 @@ export class WireWatch {
     const { current, legacy } = PROTOCOLS
     const protocol = legacy.start in handler ? legacy : current
     const dispatcher = this.#own ?? globalDispatcher(protocol.key) ?? anyGlobalDispatcher()!
-    const observing = Object.create(handler) as Handler
+    const observing = derive(handler)
     observing[protocol.start] = (...parameters) => {
       this.#hasStarted = true
       return handler[protocol.start]?.apply(observing, parameters)
@@ -99,6 +99,13 @@ export class WireWatch {
     const pauseMs = Math.ceil(this.#limitMs!) + 2_000
     return { ...options, headersTimeout: 0, bodyTimeout: pauseMs > MAX_DELAY_MS ? 0 : pauseMs }
   }
+}
+
+/** `fetch` passes a new object literal each time. A copy is much cheaper than making that literal a prototype. */
+function derive(handler: Handler): Handler {
+  return Object.getPrototypeOf(handler) === Object.prototype
+    ? { ...handler }
+    : (Object.create(handler) as Handler)
 }
 
 /** Returns `undefined` in other runtimes, and in the sandbox of Jest. */

@@ -157,10 +157,11 @@ export class ConnectedService implements StreamingService {
       }))
       if (deliversToUnready) {
         // The delivery outlasts this call, so it has its own deadline, and ignores the caller's signal.
-        const delivering = this.#send(path, { ...membersOf(init!), signal: null }, async copy => {
+        const deliver = async (copy: ServiceRequest): Promise<void> => {
           const { context, listed } = await choosing
           await this.#unready.deliver(context, copy, listed)
-        })
+        }
+        const delivering = this.#send(path, { ...membersOf(init!), signal: null }, deliver, true)
         // Only `choosing` can reject, and the caller gets that error.
         delivering.catch(() => {})
       }
@@ -244,11 +245,12 @@ export class ConnectedService implements StreamingService {
     return this.#leader.admit(work)
   }
 
-  /** The deadline ends with this call, so it never cuts a response body. */
+  /** The deadline ends with this call. It cuts a response body only with `coversBodies`. */
   async #send<Result>(
     path: string,
     options: ServiceFetchInit | undefined,
     send: (request: ServiceRequest) => Promise<Result>,
+    coversBodies: boolean = false,
   ): Promise<Result> {
     const given = options ?? {}
     if (!isRecord(given as unknown)) throw new UsageError('the options of a request must be an object')
@@ -258,16 +260,11 @@ export class ConnectedService implements StreamingService {
     checkDuration('attemptTimeoutMs', init.attemptTimeoutMs)
     if (this.#zk.state === 'closed') throw new ClosedError(`the connection of the service ${this.name}`)
     const { clock } = this.#zk.platform
-    const deadline = new AbortController()
-    const request = new ServiceRequest(
-      { clock, fetch: this.#options.fetch ?? fetch, observer: this.#problems },
-      path,
-      init,
-      { signal: deadline.signal, timeoutMs },
-    )
+    const sender = { clock, fetch: this.#options.fetch ?? fetch, observer: this.#problems }
+    const request = new ServiceRequest(sender, path, init, { timeoutMs, coversBodies })
     const timer = clock.setTimer(timeoutMs, () => {
       const outcome = request.deliveries === 0 ? 'not-applied' : 'unknown'
-      deadline.abort(new TimeoutError(`the request to ${this.name}`, timeoutMs, outcome))
+      request.expire(new TimeoutError(`the request to ${this.name}`, timeoutMs, outcome))
     })
     try {
       return await send(request)
@@ -278,10 +275,10 @@ export class ConnectedService implements StreamingService {
     }
   }
 
-  async #instances({ signal }: ServiceRequest): Promise<RequestContext> {
-    signal?.throwIfAborted()
+  async #instances(request: ServiceRequest): Promise<RequestContext> {
+    request.throwIfAborted()
     if (this.#loaded !== undefined) return this.#loaded
-    const call = { ...SHED_REQUEST, what: `the request to ${this.name}`, signal }
+    const call = { ...SHED_REQUEST, what: `the request to ${this.name}`, signal: request.signal }
     return sheddable(this.#zk, call, own => orAborted(this.#load(), own))
   }
 

@@ -43,8 +43,8 @@ export function senderOf(election: string, address: Address): string {
 }
 
 /** A leader that relays another instance's refusal has itself processed the request. */
-export function isDeclinedBy({ status, headers }: Response, election: string, address: Address): boolean {
-  const sender = headers.get(NOT_LEADER_HEADER)
-  if (status !== 503 || sender === null) return false
+export function isDeclinedBy(response: Response, election: string, address: Address): boolean {
+  const sender = response.status === 503 ? response.headers.get(NOT_LEADER_HEADER) : null
+  if (sender === null) return false
   return !sender.startsWith(SENDER_PREFIX) || sender === senderOf(election, address)
 }

@@ -158,7 +158,7 @@ export class TermRoute {
     const attempt = await request.send(address, isReplaced)
     const { response, wasSent } = attempt
     if (response === undefined) {
-      request.signal?.throwIfAborted()
+      request.throwIfAborted()
       if (!request.mayRepeat || attempt.fault === 'address')
         throw failureOf(to.title, attempt, request.deliveries > 0)
       return { obstacle: describeFailure(to.holder, attempt), wasDelivered: wasSent }
