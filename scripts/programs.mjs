@@ -67,6 +67,15 @@ export const PROGRAMS = {
     ],
     isForTests: true,
   },
+  'opentelemetry-http': {
+    npm: [
+      '@opentelemetry/api@1.9.1',
+      '@opentelemetry/instrumentation-http@0.223.3',
+      '@opentelemetry/instrumentation-undici@0.33.0',
+      '@opentelemetry/sdk-trace-node@2.12.2',
+    ],
+    isForTests: true,
+  },
   opentofu: { conda: ['opentofu'], isForTests: true },
   patroni: { debian: ['patroni', 'python3-consul', '^postgresql-(client-)?[0-9]+$'], isForTests: true },
   pg: { npm: ['pg@8.23.1'], isForTests: true },

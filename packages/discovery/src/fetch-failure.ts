@@ -30,7 +30,14 @@ export function isBlockedPort(error: unknown): boolean {
 
 /** Whether the instance has sent bytes that are not HTTP/1.1. */
 export function isMalformedResponse(error: unknown): boolean {
-  return (causeOf(error) as Error | undefined)?.name === 'HTTPParserError'
+  const cause = causeOf(error) as Error | undefined
+  return cause?.name === 'HTTPParserError' || codeOf(cause)?.startsWith('HPE_') === true
+}
+
+/** `fetch` and `node:http` have different codes for it. */
+export function isHeaderOverflow(error: unknown): boolean {
+  const code = codeOf(causeOf(error))
+  return code === 'UND_ERR_HEADERS_OVERFLOW' || code === 'HPE_HEADER_OVERFLOW'
 }
 
 /** Returns why `fetch` failed. The error's own message omits the cause. */

@@ -1,4 +1,4 @@
-// `calls.test.ts` runs this file with several releases of Node.js, because each has its own `fetch`.
+// `calls.test.ts` runs this file with several releases of Node.js, because each has its own `fetch`, and with both transports.
 
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
@@ -11,6 +11,7 @@ import { test } from 'node:test'
 import { connectCluster } from 'conclave'
 import { ServiceRegistry } from 'conclave/discovery'
 
+const { TRANSPORT } = process.env
 const POST = { method: 'POST', body: 'order' }
 const PUT = { method: 'PUT', body: 'order' }
 const CALLS = ['fetch', 'fetchLeader']
@@ -43,7 +44,7 @@ async function scene(context, instances, options) {
     await registry.register({ serviceName: name, id, ...listing })
     if (index === 0) await cluster.election(name, { data: JSON.stringify(listing) }).campaign()
   }
-  const shop = cluster.service(name, { strategy: firstById, ...options })
+  const shop = cluster.service(name, { strategy: firstById, ...(options ?? { transport: TRANSPORT }) })
   return { cluster, registry, shop, seen, servers, ids: () => seen.map(({ id }) => id).join('') }
 }
 
@@ -107,7 +108,7 @@ void test('a long timeout outlasts the limits of undici, and a short one leaves 
   ].map(async call => (await call).text())
   const texts = Promise.all(calls)
   // The second expiry began after all other requests had waited for as long.
-  for (const init of [POST, { ...POST, dispatcher }])
+  for (const init of [TRANSPORT === 'http' ? { ...POST, dispatcher } : POST, { ...POST, dispatcher }])
     await assert.rejects(shop.fetch('/short', init), { message: /Headers Timeout/, outcome: 'unknown' })
   for (const release of held) release()
   assert.deepEqual(await texts, Array(7).fill('whole'))
@@ -225,7 +226,7 @@ for (const call of CALLS) {
     })
   }
 
-  for (const options of [{}, { fetch: copyingFetch }]) {
+  for (const options of [{ transport: TRANSPORT }, { fetch: copyingFetch }]) {
     void test(`${call} counts a redirect to a closed port, with ${options.fetch ? 'a custom' : 'the usual'} fetch`, async context => {
       const headers = {}
       const { shop, seen } = await scene(context, Array(4).fill(answer(303, headers)), options)
@@ -251,7 +252,7 @@ for (const call of CALLS) {
   })
 }
 
-for (const options of [{}, { fetch: copyingFetch }]) {
+for (const options of [{ transport: TRANSPORT }, { fetch: copyingFetch }]) {
   void test('a redirect to the same instance, which then closes, is not "not-applied"', async context => {
     const leave = (request, response, server) => {
       server.close()

@@ -3,7 +3,8 @@
 import { deferred } from '@conclave/core'
 import { LeaderElection } from '@conclave/recipes'
 import { eventually } from '@conclave/testing'
-import { expect, test } from 'vitest'
+import { expect } from 'vitest'
+import { test } from './both-transports.ts'
 import { never, serviceScene, textOf } from './service-scene.ts'
 
 /** Replicas without an agent. The first leads, and the others wait in their order. */

@@ -3,6 +3,7 @@ import { connectCluster } from '@conclave/cluster'
 import type { HealthOptions } from '@conclave/discovery'
 import { inMemoryServer } from '@conclave/testing'
 import { onTestFinished } from 'vitest'
+import { useTransportOfTest } from './both-transports.ts'
 
 /** Real HTTP servers and connections, on a server in memory. */
 export async function serviceScene() {
@@ -15,6 +16,7 @@ export async function serviceScene() {
       ...options,
     })
     onTestFinished(() => cluster.close())
+    useTransportOfTest(cluster)
     return cluster
   }
   /** `handle` returns the body. */

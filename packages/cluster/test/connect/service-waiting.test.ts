@@ -8,7 +8,8 @@ import {
   awaitAgentVerdict,
 } from '@conclave/core'
 import { eventually } from '@conclave/testing'
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, onTestFinished, test as testOnce, vi } from 'vitest'
+import { test } from './both-transports.ts'
 import { serviceScene, textOf } from './service-scene.ts'
 
 const POST = { method: 'POST' }
@@ -33,37 +34,41 @@ test('fetchLeader - waiting calls leave a resigning leader alone, and reach its 
   expect(a.seen.length).toBeLessThan(100)
 })
 
-test('waiting calls - for a corrupt shard or without a server, a new call fails at once only in a crowded replica', async () => {
-  const links = await acceptAgentLinks({ onMessage() {}, onClose() {} })
-  onTestFinished(() => links.close(0))
-  vi.stubEnv(AGENT_LINK_VARIABLE, links.address).stubEnv(AGENT_VERDICTS_VARIABLE, '1')
-  onTestFinished(() => void vi.unstubAllEnvs())
-  const setCrowded = async (isCrowded: boolean): Promise<void> => {
-    links.publish({ type: 'verdict', verdict: { state: 'ready', isVouched: true, isCrowded } })
-    await awaitAgentVerdict()
-    await eventually(() => agentVerdict()?.isCrowded === isCrowded)
-  }
-  const scene = await serviceScene()
-  const cluster = await scene.connect()
-  const call = () => cluster.service('shop').fetchLeader('/', { ...POST, timeoutMs: 10 })
-  await setCrowded(true)
-  await expect(call()).rejects.toMatchObject({ name: 'TimeoutError' })
-  const owner = await scene.instance('a', () => shards.asOwner('key', () => {}), {
-    logger: { log: () => {} },
-  })
-  const shards = owner.shop.shards(1, () => Promise.reject(new Error('corrupt')))
-  const stop = new AbortController()
-  const serving = shards.serve({ signal: stop.signal })
-  await eventually(() =>
-    expect(cluster.service('shop').fetchOwner('key', '/', { timeoutMs: 200 })).rejects.toThrow(
-      'was not sent: the owner of shard 0 cannot load it',
-    ),
-  )
-  stop.abort()
-  await Promise.all([serving, owner.cluster.close()])
-  await scene.server.close()
-  await eventually(() => cluster.zk.state !== 'connected')
-  await expect(call()).rejects.toMatchObject({ code: 'SERVICE_UNAVAILABLE', outcome: 'not-applied' })
-  await setCrowded(false)
-  await expect(call()).rejects.toThrow('longer than 10 ms; no coordination server can be reached')
-})
+// A process connects to its agent only once.
+testOnce(
+  'waiting calls - for a corrupt shard or without a server, a new call fails at once only in a crowded replica',
+  async () => {
+    const links = await acceptAgentLinks({ onMessage() {}, onClose() {} })
+    onTestFinished(() => links.close(0))
+    vi.stubEnv(AGENT_LINK_VARIABLE, links.address).stubEnv(AGENT_VERDICTS_VARIABLE, '1')
+    onTestFinished(() => void vi.unstubAllEnvs())
+    const setCrowded = async (isCrowded: boolean): Promise<void> => {
+      links.publish({ type: 'verdict', verdict: { state: 'ready', isVouched: true, isCrowded } })
+      await awaitAgentVerdict()
+      await eventually(() => agentVerdict()?.isCrowded === isCrowded)
+    }
+    const scene = await serviceScene()
+    const cluster = await scene.connect()
+    const call = () => cluster.service('shop').fetchLeader('/', { ...POST, timeoutMs: 10 })
+    await setCrowded(true)
+    await expect(call()).rejects.toMatchObject({ name: 'TimeoutError' })
+    const owner = await scene.instance('a', () => shards.asOwner('key', () => {}), {
+      logger: { log: () => {} },
+    })
+    const shards = owner.shop.shards(1, () => Promise.reject(new Error('corrupt')))
+    const stop = new AbortController()
+    const serving = shards.serve({ signal: stop.signal })
+    await eventually(() =>
+      expect(cluster.service('shop').fetchOwner('key', '/', { timeoutMs: 200 })).rejects.toThrow(
+        'was not sent: the owner of shard 0 cannot load it',
+      ),
+    )
+    stop.abort()
+    await Promise.all([serving, owner.cluster.close()])
+    await scene.server.close()
+    await eventually(() => cluster.zk.state !== 'connected')
+    await expect(call()).rejects.toMatchObject({ code: 'SERVICE_UNAVAILABLE', outcome: 'not-applied' })
+    await setCrowded(false)
+    await expect(call()).rejects.toThrow('longer than 10 ms; no coordination server can be reached')
+  },
+)

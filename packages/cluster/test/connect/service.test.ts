@@ -8,7 +8,8 @@ import { ClosedError, deferred } from '@conclave/core'
 import { ServiceRegistry } from '@conclave/discovery'
 import { Config, LeaderElection, Lock } from '@conclave/recipes'
 import { eventually } from '@conclave/testing'
-import { expect, test } from 'vitest'
+import { expect, test as testOnce } from 'vitest'
+import { test } from './both-transports.ts'
 import { never, serviceScene, textOf } from './service-scene.ts'
 
 const POST = { method: 'POST' }
@@ -32,7 +33,7 @@ test('one connection - shares its znodes with the recipes', { tags: ['quick'] },
   expect(cluster.service('/services/shop')).toBe(cluster.service('shop'))
 })
 
-test('one connection - refuses bad names and options', { tags: ['quick'] }, async () => {
+testOnce('one connection - refuses bad names and options', { tags: ['quick'] }, async () => {
   const scene = await serviceScene()
   const cluster = await scene.connect()
   for (const method of ['lock', 'election', 'config', 'service']) {
@@ -41,6 +42,8 @@ test('one connection - refuses bad names and options', { tags: ['quick'] }, asyn
     expect(() => cluster[method]('a', { colour: 1 })).toThrow("has no option 'colour'")
     expect(() => cluster[method]('a', null)).toThrow('must be an object')
   }
+  expect(() => cluster.service('a', { transport: 'https' })).toThrow("transport must be 'fetch' or 'http'")
+  expect(() => cluster.service('a', { transport: 'http', fetch })).toThrow('pass only one of the two options')
   const shop = cluster.service('shop', { tags: ['a'] })
   expect(() => cluster.service('a/b')).toThrow('only an absolute path')
   expect(() => cluster.service('shop', { tags: ['b'] })).toThrow('already has other options')

@@ -10,7 +10,8 @@ import {
   type ShardLease,
 } from '@conclave/discovery'
 import { eventually } from '@conclave/testing'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished } from 'vitest'
+import { test } from './both-transports.ts'
 import { never, serviceScene, textOf } from './service-scene.ts'
 
 const CI = { tags: ['ci'] }

@@ -2,7 +2,7 @@
 
 import { types } from 'node:util'
 import { codeOf } from '@conclave/core'
-import { causeOf, isBlockedPort, isFailureToConnect } from '../fetch-failure.ts'
+import { causeOf, isBlockedPort, isFailureToConnect, isHeaderOverflow } from '../fetch-failure.ts'
 import { UNDICI_LIMIT_MS, type WireWatch } from './wire-watch.ts'
 
 /**
@@ -40,7 +40,7 @@ export function faultOf(failure: FailedFetch): Fault {
   const code = codeOf(causeOf(error))
   if (failure.isAborted) return 'connection'
   if (!URL.canParse(url)) return 'address'
-  if (wire.isAnswered || code === 'UND_ERR_HEADERS_OVERFLOW') return 'response'
+  if (wire.isAnswered || isHeaderOverflow(error)) return 'response'
   if (isRefusedOptions(error) || INVALID_REQUEST_CODES.has(code) || hasBrokenBody(failure)) return 'request'
   if (isBlockedPort(error) || CERTIFICATE_CODE.test(code ?? '')) return 'address'
   // A shorter limit is the program's own choice, and works like `attemptTimeoutMs`.

@@ -10,7 +10,8 @@ interface Dispatcher {
 }
 
 /** Undici waits 300 s for the headers of a response, and between the parts of its body. Its timers are exact to a second. */
-export const UNDICI_LIMIT_MS = 299_000
+const DEFAULT_PAUSE_LIMIT_MS = 300_000
+export const UNDICI_LIMIT_MS: number = DEFAULT_PAUSE_LIMIT_MS - 1_000
 
 /** Longer delays overflow the timers of Node.js. */
 const MAX_DELAY_MS = 2 ** 31 - 1
@@ -21,7 +22,7 @@ const PROTOCOLS = {
   legacy: { key: Symbol.for('undici.globalDispatcher.1'), start: 'onConnect', head: 'onHeaders' },
 }
 
-/** Observes one call of `fetch`, including its redirects. */
+/** Observes one attempt, including its redirects. Another transport than `fetch` calls the `on` methods itself. */
 export class WireWatch {
   /** The status of each response. */
   readonly statuses: number[] = []
@@ -30,6 +31,7 @@ export class WireWatch {
   #isAttached = false
   #dispatches = 0
   #hasStarted = false
+  #isMocked = false
 
   /** `limitMs` is how long the caller wants to wait for the response. */
   constructor(limitMs: number | undefined) {
@@ -44,7 +46,7 @@ export class WireWatch {
   /** Whether a connection was ready for the request, or `undefined` if this dispatcher cannot tell. */
   get hasStarted(): boolean | undefined {
     if (this.#hasStarted) return true
-    return this.#dispatches === 0 || this.isMockActive ? undefined : false
+    return this.#dispatches === 0 || this.#isMocked ? undefined : false
   }
 
   /** Whether each request has got a response. */
@@ -55,6 +57,24 @@ export class WireWatch {
   /** `fetch` asks this to choose the form of the body. */
   get isMockActive(): boolean {
     return (this.#own ?? anyGlobalDispatcher())?.isMockActive === true
+  }
+
+  /** How long a response body may pause. It outlasts the caller's limit, because with HTTP/2 it also covers the wait for the headers. */
+  get pauseLimitMs(): number {
+    return this.#exceedsDefault ? Math.ceil(this.#limitMs!) + 2_000 : DEFAULT_PAUSE_LIMIT_MS
+  }
+
+  onDispatch(): void {
+    this.#dispatches++
+  }
+
+  /** A connection is ready for the request. */
+  onStart(): void {
+    this.#hasStarted = true
+  }
+
+  onStatus(status: number): void {
+    if (status >= 200) this.statuses.push(status)
   }
 
   /**
@@ -77,15 +97,15 @@ export class WireWatch {
     const dispatcher = this.#own ?? globalDispatcher(protocol.key) ?? anyGlobalDispatcher()!
     const observing = derive(handler)
     observing[protocol.start] = (...parameters) => {
-      this.#hasStarted = true
+      this.onStart()
       return handler[protocol.start]?.apply(observing, parameters)
     }
     observing[protocol.head] = (...parameters) => {
-      const status = parameters[protocol === legacy ? 0 : 1] as number
-      if (status >= 200) this.statuses.push(status)
+      this.onStatus(parameters[protocol === legacy ? 0 : 1] as number)
       return handler[protocol.head]?.apply(observing, parameters)
     }
-    this.#dispatches++
+    this.#isMocked = this.isMockActive
+    this.onDispatch()
     return dispatcher.dispatch(this.#exceedsDefault ? this.#withLongLimits(options) : options, observing)
   }
 
@@ -94,9 +114,9 @@ export class WireWatch {
     return this.#limitMs !== undefined && this.#limitMs >= UNDICI_LIMIT_MS
   }
 
-  /** 0 means no limit. With HTTP/2, `bodyTimeout` also covers the wait for the headers, so it must outlast the caller's limit. */
+  /** 0 means no limit. */
   #withLongLimits(options: object): object {
-    const pauseMs = Math.ceil(this.#limitMs!) + 2_000
+    const pauseMs = this.pauseLimitMs
     return { ...options, headersTimeout: 0, bodyTimeout: pauseMs > MAX_DELAY_MS ? 0 : pauseMs }
   }
 }

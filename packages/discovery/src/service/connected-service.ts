@@ -14,6 +14,7 @@ import { lend, type Leadership } from '@conclave/recipes'
 import { NOTICE_MS } from '../leave-on-close.ts'
 import { electionOf, serviceNameOf } from '../problems/problem-record.ts'
 import { ProblemReporter } from '../problems/problem-reporter.ts'
+import type { Transport } from '../provider/fetch-transport.ts'
 import { membersOf } from '../provider/request-options.ts'
 import {
   fetchFromAll,
@@ -50,13 +51,19 @@ import type {
   ServiceOptions,
   ServiceRegisterOptions,
 } from './service.ts'
+import { transportOf } from './transport-option.ts'
 import { UnreadyInstances } from './unready-instances.ts'
 import { SHED_REQUEST } from './shed-request.ts'
 
 /** Covers the failover after a freeze, which takes a session timeout. */
 const FETCH_TIMEOUT_MS = 30_000
 
-const OPTIONS: OptionNames<ServiceOptions> = { ...PROVIDER_OPTIONS, format: true, prefetch: true }
+const OPTIONS: OptionNames<ServiceOptions> = {
+  ...PROVIDER_OPTIONS,
+  format: true,
+  prefetch: true,
+  transport: true,
+}
 
 const REGISTER_OPTIONS: OptionNames<ServiceRegisterOptions> = {
   id: true,
@@ -79,11 +86,12 @@ const REGISTER_OPTIONS: OptionNames<ServiceRegisterOptions> = {
 export class ConnectedService implements StreamingService {
   readonly name: string
   readonly #zk: ZooKeeper
-  readonly #options: Omit<ServiceOptions, 'format' | 'prefetch'>
+  readonly #options: Omit<ServiceOptions, 'format' | 'prefetch' | 'transport'>
   readonly #registry: ServiceRegistry
   readonly #leader: ServiceLeader
   readonly #route: LeaderRoute
   readonly #problems: ProblemReporter
+  readonly #transport: Transport
   readonly #shardPaths: ShardPaths
   readonly #shardRoute: ShardRoute
   readonly #unready: UnreadyInstances
@@ -93,10 +101,11 @@ export class ConnectedService implements StreamingService {
 
   constructor(zk: ZooKeeper, path: string, options: ServiceOptions = {}) {
     checkOptions('service', options, OPTIONS)
-    const { format, prefetch = false, ...providerOptions } = options
+    const { format, prefetch = false, transport: _transport, ...providerOptions } = options
     if (typeof prefetch !== 'boolean') throw new UsageError('prefetch must be true or false')
     if (typeof options.strategy === 'string')
       throw new UsageError('strategy must be a function, such as roundRobin()')
+    this.#transport = transportOf(zk, options)
     const basePath = parentPath(path)
     this.name = baseName(path)
     const election = electionOf(serviceNameOf(path))
@@ -260,7 +269,12 @@ export class ConnectedService implements StreamingService {
     checkDuration('attemptTimeoutMs', init.attemptTimeoutMs)
     if (this.#zk.state === 'closed') throw new ClosedError(`the connection of the service ${this.name}`)
     const { clock } = this.#zk.platform
-    const sender = { clock, fetch: this.#options.fetch ?? fetch, observer: this.#problems }
+    const sender = {
+      clock,
+      fetch: this.#options.fetch ?? fetch,
+      transport: this.#transport,
+      observer: this.#problems,
+    }
     const request = new ServiceRequest(sender, path, init, { timeoutMs, coversBodies })
     const timer = clock.setTimer(timeoutMs, () => {
       const outcome = request.deliveries === 0 ? 'not-applied' : 'unknown'

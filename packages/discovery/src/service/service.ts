@@ -14,6 +14,11 @@ import type { ServiceRegistryOptions } from '../service-registry.ts'
 export interface ServiceOptions extends ServiceProviderOptions, ServiceRegistryOptions {
   /** Loads the instances at once, so that even the first `fetch` or `fetchAll` works during an outage of the servers. Default `false`. */
   readonly prefetch?: boolean | undefined
+  /**
+   * `'http'` sends calls with `node:http`, which needs much less CPU time. It bypasses the global `fetch`, with its stubs,
+   * dispatcher and proxy. A call with an option that only `fetch` supports still uses `fetch`. Default `'fetch'`.
+   */
+  readonly transport?: 'fetch' | 'http' | undefined
 }
 
 /** Describes the instance. The port defaults to the server's. `signal` and `timeoutMs` limit the wait for the listing. */

@@ -1,4 +1,4 @@
-import { sheddable, shutdownOf, type ZooKeeper } from '@conclave/client'
+import { sheddable, shutdownOf, type SheddableCall, type ZooKeeper } from '@conclave/client'
 import { agentVerdict, awaitAgentVerdict, Backoff, deferred, orAborted, TimeoutError } from '@conclave/core'
 import { ServiceUnavailableError } from '../errors.ts'
 import { describeFailure, failureOf } from '../provider/service-fetch.ts'
@@ -80,13 +80,14 @@ export class TermRoute {
     // A corrupt shard blocks its calls for as long as an absent server does.
     const obstacle = (): string | undefined =>
       this.#gate.obstacle === this.#notLoaded ? this.#notLoaded : undefined
-    const call = {
-      ...SHED_REQUEST,
+    const call: SheddableCall = {
       what: `the request to ${this.#to.title}`,
       signal: request.signal,
       obstacle,
+      isShedByDefault: true,
+      ...SHED_REQUEST,
     }
-    return sheddable(this.#zk, { ...call, isShedByDefault: true }, signal => {
+    return sheddable(this.#zk, call, signal => {
       const limit = limitNestedWait(this.#zk.platform.clock, this.#to)
       if (limit === undefined) return this.#fetch(request, signal)
       return this.#fetch(request, AbortSignal.any([signal ?? [], limit.signal].flat())).finally(limit.cancel)
