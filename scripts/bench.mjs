@@ -24,6 +24,7 @@ const PROGRAMS = {
   registry: 'registry/main',
   search: 'search/cost',
   server: 'server/main',
+  services: 'service/main',
   shards: 'shards/main',
   startup: 'search/startup',
   steps: 'steps/main',

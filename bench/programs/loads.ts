@@ -65,11 +65,13 @@ export async function runWrk(
   port: number,
   path: string,
   seconds: number,
+  flags: readonly string[] = [],
 ): Promise<{ requests: number; perSecond: number }> {
   const { stdout } = await promisify(execFile)(providedProgram('wrk'), [
     ...`--threads 1 --connections 32 --timeout ${TIMEOUT_MS / 1_000}s --duration ${Math.ceil(seconds)}s`.split(
       ' ',
     ),
+    ...flags,
     ...WRK_HEADERS.flatMap(header => ['--header', header]),
     `http://127.0.0.1:${port}${path}`,
   ])

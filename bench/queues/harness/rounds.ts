@@ -56,7 +56,7 @@ async function warmUp(comparison: Comparison, stages: readonly Stage[]): Promise
   for (const stage of stages) await comparison.run(stage, WARM_UP_TURN_SECONDS)
 }
 
-function shuffled<T>(items: readonly T[]): T[] {
+export function shuffled<T>(items: readonly T[]): T[] {
   const left = [...items]
   return items.map(() => left.splice(randomInt(left.length), 1)[0]!)
 }
