@@ -13,7 +13,7 @@ const SAVE = `INSERT INTO counters SELECT shard, $3, $4 FROM shards WHERE shard 
   ON CONFLICT (shard, key) DO UPDATE SET count = GREATEST(counters.count, $4)`
 
 const cluster = await connectCluster({ closeOnSignal: true })
-const counters = cluster.service('counters')
+const counters = cluster.service('counters', { transport: 'http' })
 const shards = counters.shards(256, async ({ shard, fencingToken }) => {
   // Claim first and read second, so that no earlier owner can write after the read.
   await db.query(CLAIM, [shard, fencingToken])

@@ -7,7 +7,7 @@ const SHARDS = [['green tea', 'coffee'], ['teapot'], ['black tea', 'mug']]
 type Search = { Params: { word: string; shard?: string } }
 
 const cluster = await connectCluster({ closeOnSignal: true, shedLoad: true })
-const shop = cluster.service('shop', { prefetch: true })
+const shop = cluster.service('shop', { prefetch: true, transport: 'http' })
 const audit = cluster.queue('audit')
 const settings = await cluster.config('shop', { schema: z.object({ maxHits: z.int().min(1) }) }).watch()
 await cluster.lock('migrate').withLock(() => console.log(`${process.pid} migrates the database`))

@@ -2,7 +2,7 @@
 import { connectCluster } from 'conclave'
 
 const cluster = await connectCluster()
-const shop = cluster.service('shop')
+const shop = cluster.service('shop', { transport: 'http' })
 console.log(await (await shop.fetch('/search/tea', { method: 'POST' })).text())
 for (const { response, error } of await shop.fetchAll('/version'))
   console.log(response ? await response.text() : error.message)
