@@ -33,6 +33,7 @@ import {
   handlersOnHub,
   handlersOnThreeHubs,
   hubOf,
+  threeHubsOf,
 } from './systems/handlers.ts'
 import { startStores, STORES } from './systems/stores.ts'
 
@@ -76,7 +77,7 @@ const { only, systems, against, seconds, turns, pause, pauses, backlog, parts, s
   readArguments('npm run bench -- queues', {
     only: rowChoice,
     systems: new Choice(Object.keys(SYSTEMS), ['hub', 'embedded', 'bullmq', 'streams', 'rabbitmq']),
-    /** Pairs this build's hub with these releases, built checkouts or systems. It replaces `systems`. */
+    /** Pairs this build's hub with these releases, built checkouts or systems. With `--systems three-hubs`, each build has three hubs. */
     against: '',
     ...TURN_OPTIONS,
     ...(isPaired && PAIRED_TURNS),
@@ -157,6 +158,9 @@ for (const row of only) await rows[row]({ row, seconds, turns, profile })
 
 /** Each system is a new object, so that `--against hub` starts this build twice. */
 function pairedWith(names: readonly string[]): System[] {
-  const others = names.map(name => [name, { ...(SYSTEMS[name] ?? hubOf(name)) }] as const)
-  return [handlersOnHub, ...installed(Object.fromEntries(others), names)]
+  const hasThree = systems.join() === 'three-hubs'
+  const others = names.map(
+    name => [name, { ...(SYSTEMS[name] ?? (hasThree ? threeHubsOf : hubOf)(name)) }] as const,
+  )
+  return [hasThree ? handlersOnThreeHubs : handlersOnHub, ...installed(Object.fromEntries(others), names)]
 }

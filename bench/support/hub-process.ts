@@ -6,7 +6,7 @@ import { eventually, freePort, temporaryFolder, TestProcess } from '@conclave/te
 import { THIS_BUILD, type Build } from '../cluster/builds.ts'
 
 /** The files in `deploy` start a hub with these flags of Node.js. */
-const SHIPPED_FLAGS = ['--no-memory-reducer']
+export const SHIPPED_FLAGS: readonly string[] = ['--no-memory-reducer']
 
 export interface HubProcess extends AsyncDisposable {
   /** The URL for applications. */

@@ -28,6 +28,8 @@ export class ThreeHubs implements AsyncDisposable {
   readonly processes: TestProcess[] = []
   /** The command that `start` runs. */
   program: string = BIN
+  /** The flags of Node.js for `program`. */
+  execArgv: readonly string[] = []
   readonly #folder = temporaryFolder()
 
   constructor() {
@@ -66,9 +68,13 @@ export class ThreeHubs implements AsyncDisposable {
       '--memory',
       '2GB',
     ]
-    return (this.processes[hub] = new TestProcess(process.execPath, [this.program, 'hub', ...place], {
-      env: { ...this.env, ...env },
-    }))
+    return (this.processes[hub] = new TestProcess(
+      process.execPath,
+      [...this.execArgv, this.program, 'hub', ...place],
+      {
+        env: { ...this.env, ...env },
+      },
+    ))
   }
 
   /** Rejects if the hub ends without this text. */

@@ -1,12 +1,13 @@
 // Conclave with copies of an application that call `queue.work`. All of them work, and one leads unless a hub does.
 
+import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { isHubUrl } from '@conclave/client'
 import { ApacheEnsemble, EmbeddedServerProcess, findZooKeeper, TestProcess } from '@conclave/testing'
 import { buildRelease, findBuild, THIS_BUILD, type Build } from '../../cluster/builds.ts'
 import { JAVA_OPTIONS } from '../../server/contenders.ts'
 import { WORKERS, type Deployment, type System } from '../harness/system.ts'
-import { startHubProcess } from '../../support/hub-process.ts'
+import { SHIPPED_FLAGS, startHubProcess } from '../../support/hub-process.ts'
 import { ThreeHubs } from '../../support/three-hubs.ts'
 import { clientOf, RELEASES, startServerOf } from './conclave.ts'
 
@@ -33,20 +34,30 @@ export const handlersOfRelease: System = {
   },
 }
 
-export const handlersOnThreeHubs: System = {
-  name: 'Conclave, three hubs',
-  kind: 'reference',
-  install: needZooKeeper,
-  async start(execArgv) {
-    const hubs = new ThreeHubs()
-    await hubs.serve()
-    const servers = { connectString: hubs.url, [Symbol.asyncDispose]: () => hubs[Symbol.asyncDispose]() }
-    return deploy(
-      servers,
-      hubs.processes.map(({ pid }) => pid),
-      execArgv,
-    )
-  },
+export const handlersOnThreeHubs: System = threeHubsOf()
+
+/** `source` is the version of a release, or the folder of a built checkout. Default: this build. */
+export function threeHubsOf(source?: string): System {
+  return {
+    name: source === undefined ? 'Conclave, three hubs' : `Conclave ${source}, three hubs`,
+    kind: 'reference',
+    install: needZooKeeper,
+    async start(execArgv) {
+      const build = source === undefined ? THIS_BUILD : await findBuild(source)
+      const hubs = new ThreeHubs()
+      hubs.program = join(build, 'packages/conclave/bin/conclave.js')
+      hubs.execArgv = [...SHIPPED_FLAGS, ...execArgv]
+      await hubs.serve()
+      const stop = async (): Promise<void> => {
+        // A killed process writes no profile.
+        if (execArgv.includes('--cpu-prof'))
+          await Promise.all(hubs.processes.map(hub => hub.terminate(60_000)))
+        await hubs[Symbol.asyncDispose]()
+      }
+      const pids = hubs.processes.map(({ pid }) => pid)
+      return deploy({ connectString: hubs.url, [Symbol.asyncDispose]: stop }, pids, execArgv, build)
+    },
+  }
 }
 
 export const handlersOnHub: System = {
