@@ -96,6 +96,7 @@ const ROWS: Readonly<Record<string, readonly Source[]>> = {
   'time for a replica to shut down': [
     () => Math.max(...valuesOf('supervisor/machines/replica-machine graceMs')),
   ],
+  'time that a replica may stay frozen': ['supervisor/machines/freeze-watch DEFAULT_MAX_SILENCE_MS'],
   'wait for a server with `--start-offline`': ['cluster/agent/offline-start OFFLINE_DELAY_MS'],
   'time to evaluate an ecosystem file': ['conclave/cli/ecosystem/load-file EVALUATION_TIMEOUT_MS'],
   'output that `logs` keeps per replica; of its last crash': ['PLACE', 'CRASH'].map(
@@ -108,11 +109,13 @@ const ROWS: Readonly<Record<string, readonly Source[]>> = {
   'pending requests per replica': [`${PORT} maxPendingRequests`],
   'connections to a stable port': [`${PORT} maxConnections`],
   'idle time of a connection to a stable port': [`${PORT} idleTimeoutMs`],
+  'time to upload a request to a stable port': [`${PORT} requestTimeout`],
+  "size of a request's headers": [`${PORT} maxHeaderSize`],
   "size of a response's headers": ['supervisor/proxy/response-parser MAX_HEAD_BYTES'],
 
   'time for a call between replicas': ['discovery/service/connected-service FETCH_TIMEOUT_MS'],
   'shards per service': ['discovery/shards/shard-key MAX_SHARDS'],
-  'time to load a shard': ['discovery/shards/shard-slot SLOW_LOAD_MS'],
+  'time to load a shard': ['SLOW', 'HUNG'].map(name => `discovery/shards/shard-slot ${name}_LOAD_MS`),
 
   'input or result size on the servers': [INLINE, SEGMENT],
   "the servers' copies of large values, on a single host without a store": [
