@@ -58,7 +58,7 @@ test('apply - adds, scales, restarts and prunes, while the port stays open', { t
 
     write({ [FILE]: fileOf(...edited) })
     const { stderr } = await ok(`${APPLY} --bake 100ms`)
-    expect(stderr).toContain('The release is committed')
+    expect(stderr).toMatch(/mail is a new app, so it starts without a bake[^]*The release is committed/)
     expect(stderr).toContain(
       "old has left the file, and keeps running; 'conclave restart ecosystem.config.js --prune' ends it",
     )
@@ -105,6 +105,10 @@ test('apply - a failure restores the settings, and a changed port gets a new age
   expect(await ask(port)).toBe('one')
 
   write({ [FILE]: fileOf(web(next, 'two')) })
+  expect(await run(`${APPLY} --bake 1m`)).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining('--bake cannot judge web'),
+  })
   expect((await ok(APPLY)).stderr).toContain(`its replicas stop first, which closes port ${port}`)
   expect(await ask(next)).toBe('two')
   await expect(ask(port)).rejects.toThrow('fetch failed')

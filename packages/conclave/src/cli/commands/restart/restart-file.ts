@@ -26,6 +26,7 @@ export interface FileValues extends ClusterValues {
   readonly allHosts?: true
   readonly prune?: true
   readonly env?: string
+  readonly bake?: number | undefined
   /** No flag sets this. */
   readonly apply?: ApplyOrder | undefined
 }
@@ -114,6 +115,7 @@ async function apply<Values extends FileValues>(
     for (const { name, instances: nodes } of apps)
       describeOverride(scope.status, { name, nodes }, `${name}'s instances:`).forEach(warn)
   }
+  if (values.bake !== undefined) checkBake(scope, plans)
   const pending = restartsOf(scope, plans)
   try {
     for (const session of sessions) tell(await session.call('start'))
@@ -132,6 +134,17 @@ async function apply<Values extends FileValues>(
     throw error
   }
   for (const session of sessions) tell(await session.call('finish'))
+}
+
+/** Only a restart can bake. Throws `UsageError` for a running app that would get a new agent instead, and warns of each added app. */
+function checkBake({ entries }: Scope, plans: readonly FilePlan[]): void {
+  const started = plans.flatMap(({ apps }) => apps).filter(({ isKept }) => !isKept)
+  const replaced = started.find(({ name }) => entries.some(({ programs }) => programs.includes(name)))
+  if (replaced !== undefined)
+    throw new UsageError(
+      `--bake cannot judge ${replaced.name}, because its stable port changes; apply that edit without --bake first`,
+    )
+  for (const { name } of started) warn(`${name} is a new app, so it starts without a bake`)
 }
 
 /** Lists the restarts in the order of the file. A restart for one of several hosts is a canary, so a single host is not named. */
