@@ -135,13 +135,15 @@ export class Supervisor {
     const { views, table, portProblem, nextBoot } = this.#replicas
     const health = views.health(this.#options.platform.clock.nowMs())
     const needsPort = (this.#plan?.count ?? 0) > 0
+    // The next boot is another matter than the replicas, so their problems must not hide it.
+    const problems = [(needsPort && portProblem) || health.problem, nextBoot.problem]
     return {
       nodes: views.nodes(),
       copies: this.#replicas.describe(),
       furtherNodes: views.furtherNodes(),
       health: {
         ...health,
-        problem: (needsPort && portProblem) || (health.problem ?? nextBoot.problem),
+        problem: problems.filter(Boolean).join('; ') || undefined,
         ...this.#usage.total,
       },
       rollout: views.rollout,

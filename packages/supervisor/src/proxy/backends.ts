@@ -30,6 +30,8 @@ export interface RequestEntry {
   index: number
   /** `undefined` once the response has begun. */
   pendingSince: number | undefined
+  /** The time until the response began. */
+  latencyMs: number
 }
 
 /** One replica, with its connections and its open requests. */
@@ -80,27 +82,32 @@ export class Backend {
   }
 
   add(request: OpenRequest): RequestEntry {
-    const entry = { backend: this, request, index: this.#open.length, pendingSince: this.#settings.now() }
+    const entry = {
+      backend: this,
+      request,
+      index: this.#open.length,
+      pendingSince: this.#settings.now(),
+      latencyMs: 0,
+    }
     this.#open.push(entry)
     this.#pending++
     this.#reportCrowding()
     return entry
   }
 
-  onResponse(entry: RequestEntry, status: number, isCounted: boolean): void {
+  onResponse(entry: RequestEntry, status: number): void {
     const since = entry.pendingSince
     if (since === undefined) return
-    const latencyMs = this.#settings.now() - since
+    entry.latencyMs = this.#settings.now() - since
     this.#endPending(entry)
-    if (isCounted) this.#counter.add(status >= 500, latencyMs)
     if (status >= 500) return this.onFailure()
     this.penalty.onSuccess()
-    this.#penaltyDuration.onSuccess(latencyMs)
+    this.#penaltyDuration.onSuccess(entry.latencyMs)
   }
 
-  /** Counts a request that the replica has left without a response. */
-  countFailure(pendingSince: number): void {
-    this.#counter.add(true, this.#settings.now() - pendingSince)
+  /** Adds a request to the program's traffic. */
+  count({ pendingSince, latencyMs }: RequestEntry, hasFailed: boolean): void {
+    this.#counter.add(hasFailed, pendingSince === undefined ? latencyMs : this.#settings.now() - pendingSince)
   }
 
   onFailure(): void {

@@ -31,7 +31,6 @@ export class ForwardedRequest implements OpenRequest, ConnectionUser {
   readonly #response: ServerResponse
   readonly #isWebSocket: boolean
   readonly #hasBody: boolean
-  readonly #isCounted: boolean
   readonly #tried: Backend[] = []
   #entry: RequestEntry | undefined
   #connection: ReplicaConnection | undefined
@@ -39,6 +38,8 @@ export class ForwardedRequest implements OpenRequest, ConnectionUser {
   #upload: Upload | undefined
   /** Retry at most once, because this request may be what crashes replicas. */
   #mayRepeat: boolean
+  /** Set until the request's outcome is known. A response may still break off after a good status. */
+  #awaitsCount: boolean
   #isReusable = false
   /** Whether only the end of the client's connection marks the end of the body. */
   #isCloseDelimited = false
@@ -57,7 +58,7 @@ export class ForwardedRequest implements OpenRequest, ConnectionUser {
     this.#response = response
     this.#isWebSocket = isWebSocket
     this.#hasBody = hasBody(request)
-    this.#isCounted = !context.uncountedPaths.some(path => hasPath(request.url!, path))
+    this.#awaitsCount = !context.uncountedPaths.some(path => hasPath(request.url!, path))
     this.#mayRepeat = SAFE_METHODS.has(request.method!) && !this.#hasBody
   }
 
@@ -133,9 +134,13 @@ export class ForwardedRequest implements OpenRequest, ConnectionUser {
 
   /** Retries the request if that is safe, and fails it otherwise. */
   #onBroken(reason: string, error?: NodeJS.ErrnoException): void {
-    if (this.#response.headersSent) return this.#fail(502, reason)
+    if (this.#response.headersSent) {
+      this.#count(true)
+      return this.#fail(502, reason)
+    }
     const { backends } = this.#context
-    const { backend, pendingSince } = this.#entry!
+    const entry = { ...this.#entry! }
+    const { backend } = entry
     const { hasConnected: wasSent, idleSinceMs } = this.#connection!
     // A healthy replica may just have closed an idle connection.
     const wasReused = idleSinceMs !== undefined
@@ -148,7 +153,7 @@ export class ForwardedRequest implements OpenRequest, ConnectionUser {
     if (wasSent) this.#mayRepeat = false
     if (next !== undefined) return this.#send(next)
     if (!wasSent) return this.#fail(503, 'no replica accepts a connection')
-    if (this.#isCounted) backend.countFailure(pendingSince!)
+    this.#count(true, entry)
     this.#fail(502, reason)
   }
 
@@ -156,8 +161,9 @@ export class ForwardedRequest implements OpenRequest, ConnectionUser {
   #writeHead({ status, reason, headers, isKeepAlive }: ResponseHead): boolean {
     const response = this.#response
     const sorted = sortHeaders(headers)
-    const hasMoved = status >= 500 && findHeader(headers, NOT_LEADER_HEADER) !== undefined
-    this.#entry!.backend.onResponse(this.#entry!, status, this.#isCounted && !hasMoved)
+    this.#entry!.backend.onResponse(this.#entry!, status)
+    if (status >= 500 && findHeader(headers, NOT_LEADER_HEADER) !== undefined) this.#awaitsCount = false
+    if (status >= 500) this.#count(true)
     if (sorted.codings.length > 0 && !response.useChunkedEncodingByDefault) {
       this.#fail(502, "the replica's transfer coding needs a client with HTTP/1.1")
       return false
@@ -165,6 +171,7 @@ export class ForwardedRequest implements OpenRequest, ConnectionUser {
     try {
       response.writeHead(status, reason, headersForClient(sorted))
     } catch {
+      this.#count(true)
       this.#fail(502, "the replica's response is malformed: Invalid status line")
       return false
     }
@@ -193,6 +200,7 @@ export class ForwardedRequest implements OpenRequest, ConnectionUser {
   /** `isClean` says that the connection is exactly at the end of the replica's response. */
   #complete(body: string, isClean: boolean): void {
     const connection = this.#connection
+    this.#count(false)
     this.#endStream = undefined
     if (this.#upload === undefined && isClean && this.#isReusable) {
       this.#connection = undefined
@@ -209,7 +217,7 @@ export class ForwardedRequest implements OpenRequest, ConnectionUser {
     if (!this.#isWebSocket) return this.#fail(502, "the replica's response is malformed: Unrequested upgrade")
     const client = this.#request.socket
     const tunnel = new WebSocketTunnel(client, this.#connection!)
-    this.#entry!.backend.onResponse(this.#entry!, status, this.#isCounted)
+    this.#entry!.backend.onResponse(this.#entry!, status)
     this.#response.removeAllListeners('timeout').on('timeout', () => client.destroy())
     client.write(encodeHead(`HTTP/1.1 101 ${reason}`, headers), 'latin1')
     tunnel.start(firstBytes)
@@ -217,6 +225,7 @@ export class ForwardedRequest implements OpenRequest, ConnectionUser {
   }
 
   #endAtDrain(end: () => void): void {
+    this.#count(false)
     this.#endStream = end
     this.#entry!.backend.checkSettled()
     if (this.#entry!.backend.isDraining) end()
@@ -249,12 +258,15 @@ export class ForwardedRequest implements OpenRequest, ConnectionUser {
 
   #onTimeout(): void {
     const hasBegun = this.#response.headersSent
-    const { backend, pendingSince } = this.#entry ?? {}
-    // An unfinished upload may be the client's fault.
-    if (pendingSince !== undefined && this.#isCounted && this.#request.complete)
-      backend!.countFailure(pendingSince)
+    // An unfinished upload, or a stalled download, may be the client's fault.
+    if (!hasBegun && this.#request.complete) this.#count(true)
     if (this.#entry !== undefined) this.#fail(504, 'the request was idle for too long')
     if (hasBegun) this.#destroyClient()
+  }
+
+  #count(hasFailed: boolean, entry: RequestEntry | undefined = this.#entry): void {
+    if (this.#awaitsCount) entry?.backend.count(entry, hasFailed)
+    this.#awaitsCount = false
   }
 
   #stopUpload(): void {

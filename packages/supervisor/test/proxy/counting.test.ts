@@ -5,20 +5,26 @@ import { eventually } from '@conclave/testing'
 import { expect, test } from 'vitest'
 import { host, proxyTo } from './rig.ts'
 
-/** Returns the failures among the requests before a last, successful one. A replica's reports keep their order. */
-async function countsOf(handler: RequestListener, act: (rig: Rig) => Promise<unknown>, options = {}) {
+/** Sends a last, successful request, so that a count of 0 also causes a report. */
+async function expectCounts(
+  { count, failures },
+  handler: RequestListener,
+  act: (rig: Rig) => Promise<unknown>,
+  options = {},
+) {
   const rig = await proxyTo(
     [(request, response) => (request.url === '/last' ? response.end() : handler(request, response))],
     options,
   )
   await act(rig)
-  const { length } = rig.counts
   await fetch(`http://${host}:${rig.port}/last`)
-  await eventually(() => rig.counts.length > length)
-  const count = rig.counts
-    .flatMap(({ latencies }) => Object.values(latencies))
-    .reduce((sum, each) => sum + each)
-  return { count: count - 1, failures: rig.counts.reduce((sum, { failures }) => sum + failures, 0) }
+  const sum = (values: number[]): number => values.reduce((total, each) => total + each, 0)
+  await eventually(() =>
+    expect({
+      count: sum(rig.counts.flatMap(({ latencies }) => Object.values(latencies))) - 1,
+      failures: sum(rig.counts.map(each => each.failures)),
+    }).toEqual({ count, failures }),
+  )
 }
 type Rig = Awaited<ReturnType<typeof proxyTo>>
 
@@ -31,28 +37,42 @@ const get =
   }
 
 test('counting - only a 5xx is a failure', async () => {
-  expect(await countsOf(byPath, get('/200', '/404', '/499', '/500', '/599'))).toEqual({
-    count: 5,
-    failures: 2,
-  })
+  await expectCounts(
+    {
+      count: 5,
+      failures: 2,
+    },
+    byPath,
+    get('/200', '/404', '/499', '/500', '/599'),
+  )
 })
 
 test('counting - leaves out the paths of checks, but no longer path', async () => {
   const options = { uncountedPaths: ['/health'], connectedPath: '/connected' }
   const paths = get('/health', '/health?full', '/connected', '/healthy')
-  expect(await countsOf(byPath, paths, options)).toEqual({ count: 1, failures: 1 })
+  await expectCounts({ count: 1, failures: 1 }, byPath, paths, options)
 })
 
 test('counting - leaves out the answer that the lead has moved', async () => {
   const moved: RequestListener = (_, response) =>
     response.writeHead(503, { [NOT_LEADER_HEADER]: 'shop' }).end()
-  expect(await countsOf(moved, get('/'))).toEqual({ count: 0, failures: 0 })
+  await expectCounts({ count: 0, failures: 0 }, moved, get('/'))
 })
 
 test('counting - a replica that drops a request, or never answers, has failed', async () => {
   const post = ({ ask }: Rig) => ask({ method: 'POST' })
-  expect(await countsOf(request => request.socket.destroy(), post)).toEqual({ count: 1, failures: 1 })
-  expect(await countsOf(() => {}, post, { idleTimeoutMs: 1_000 })).toEqual({ count: 1, failures: 1 })
+  await expectCounts({ count: 1, failures: 1 }, request => request.socket.destroy(), post)
+  await expectCounts({ count: 1, failures: 1 }, () => {}, post, { idleTimeoutMs: 1_000 })
+})
+
+test('counting - a response that breaks off has failed, and an event stream counts when it begins', async () => {
+  const cut: RequestListener = ({ socket }, response) =>
+    response.writeHead(200, { 'Content-Length': 100 }).write('x', () => socket.end())
+  const read = ({ open }: Rig) => open('GET / HTTP/1.1\nHost: a\n\n').closed
+  await expectCounts({ count: 1, failures: 1 }, cut, read)
+  const stream: RequestListener = (_, response) =>
+    response.writeHead(200, { 'Content-Type': 'text/event-stream' }).write(':\n')
+  await expectCounts({ count: 1, failures: 0 }, stream, get('/'))
 })
 
 test('counting - leaves out shed requests, aborts and stalled uploads', async () => {
@@ -64,10 +84,15 @@ test('counting - leaves out shed requests, aborts and stalled uploads', async ()
     waiting.socket.resetAndDestroy()
     await eventually(() => backends.pick([]) !== undefined)
   }
-  expect(await countsOf(() => arrived.resolve(), act, { maxPendingRequests: 1 })).toEqual({
-    count: 0,
-    failures: 0,
-  })
+  await expectCounts(
+    {
+      count: 0,
+      failures: 0,
+    },
+    () => arrived.resolve(),
+    act,
+    { maxPendingRequests: 1 },
+  )
   const stall = ({ open }: Rig) => open('POST / HTTP/1.1\nHost: a\nContent-Length: 9\n\nhalf').closed
-  expect(await countsOf(() => {}, stall, { idleTimeoutMs: 1_000 })).toEqual({ count: 0, failures: 0 })
+  await expectCounts({ count: 0, failures: 0 }, () => {}, stall, { idleTimeoutMs: 1_000 })
 })
