@@ -84,7 +84,9 @@ test(
     expect((await (await page.request.get(api('/programs/web/traffic'))).json()).restarts).toMatchObject(
       [true, false, false].map(isRolledBack => ({ isRolledBack })),
     )
-    expect((await page.request.get(api('/programs/other/traffic'))).status()).toBe(404)
+    expect(await (await page.request.get(api('/programs/other/traffic'))).json()).toMatchObject({
+      periods: Array(90).fill(null),
+    })
   },
   300_000,
 )

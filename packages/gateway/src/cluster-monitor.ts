@@ -89,8 +89,7 @@ export class ClusterMonitor {
     return this.#model.recentTasks
   }
 
-  /** Returns `undefined` for an unknown program. */
-  trafficOf(program: string | null): TrafficTrend | undefined {
+  trafficOf(program: string | null): TrafficTrend {
     return this.#model.trafficOf(program, this.#clock.wallMs())
   }
 

@@ -53,8 +53,8 @@ export class ClusterModel {
     this.#startedAtMs = nowMs
   }
 
-  trafficOf(program: string | null, nowMs: number): TrafficTrend | undefined {
-    return this.#programs.traffic.get(program)?.read(nowMs)
+  trafficOf(program: string | null, nowMs: number): TrafficTrend {
+    return this.#programs.trafficOf(program, nowMs)
   }
 
   onStatus(status: ClusterStatus, nowMs: number): void {

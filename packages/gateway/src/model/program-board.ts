@@ -1,5 +1,5 @@
 import { describeRelease, replicaConditionOf, type ClusterStatus } from '@conclave/cluster'
-import type { ProgramView } from '../contract/programs.ts'
+import type { ProgramView, TrafficTrend } from '../contract/programs.ts'
 import { TrafficHistory } from './traffic-history.ts'
 
 /** Every client gets the whole list after each change. */
@@ -9,14 +9,21 @@ const MAX_EVENTS = 50
 export class ProgramBoard {
   views: ProgramView[] = []
   /** By the name of the program. */
-  traffic: ReadonlyMap<string | null, TrafficHistory> = new Map()
+  #traffic: ReadonlyMap<string | null, TrafficHistory> = new Map()
   /** The copies that were up in the last status. */
   #upCopies: ReadonlySet<string> | undefined
 
+  /** An unknown program has had no traffic. */
+  trafficOf(program: string | null, nowMs: number): TrafficTrend {
+    return (this.#traffic.get(program) ?? new TrafficHistory()).read(nowMs)
+  }
+
   onStatus({ programs = [], agents }: ClusterStatus, atMs: number): void {
     const upCopies = new Set<string>()
-    this.traffic = new Map(programs.map(({ name }) => [name, this.traffic.get(name) ?? new TrafficHistory()]))
-    for (const program of programs) this.traffic.get(program.name)!.add(program, atMs)
+    this.#traffic = new Map(
+      programs.map(({ name }) => [name, this.#traffic.get(name) ?? new TrafficHistory()]),
+    )
+    for (const program of programs) this.#traffic.get(program.name)!.add(program, atMs)
     this.views = programs.map(program => {
       const own = agents.filter(agent => (agent.program ?? null) === program.name)
       const isPlainNodes = program.name === null && !own.some(({ runsService }) => runsService)

@@ -5,7 +5,6 @@ import type { ClusterMonitor } from '../cluster-monitor.ts'
 import { FleetTarget } from '../contract/fleet.ts'
 import { BakeResult, Program, TrafficTrend, UNNAMED } from '../contract/programs.ts'
 import { milliseconds } from '../contract/quantities.ts'
-import { HttpError } from '../http/problem.ts'
 import { refuseBody } from '../http/request.ts'
 import { route, type Route } from '../http/route.ts'
 
@@ -74,11 +73,7 @@ export function programRoutes(cluster: Cluster, monitor: ClusterMonitor): readon
       summary: `Read the requests and restarts of a program during the last 15 minutes; ${UNNAMED} is the unnamed program`,
       request: { params: Name },
       result: TrafficTrend,
-      handle({ params: { name } }) {
-        const trend = monitor.trafficOf(name === UNNAMED ? null : name)
-        if (trend === undefined) throw new HttpError(404, `there is no program '${name}'`)
-        return trend
-      },
+      handle: ({ params: { name } }) => monitor.trafficOf(name === UNNAMED ? null : name),
     }),
     route({
       method: 'POST',
