@@ -68,6 +68,7 @@ const INVALID: Readonly<Record<string, string>> = {
   '--at': '2030-02-30T09:00',
   '--attempts': '0',
   '--backoff': '0',
+  '--bake': 'soon',
   '--ca-cert': 'none.pem',
   '--ca-key': 'none.pem',
   '--certificates': 'documents',
