@@ -1,7 +1,6 @@
 import { readdirSync } from 'node:fs'
 import { root } from './examples.ts'
 
-/** One page for each recipe. */
 const RECIPES = readdirSync(`${root}docs/recipes`).filter(name => name !== 'README.md')
 
 /** Each block of TypeScript in these documents runs alone. */
@@ -34,15 +33,13 @@ export const WITH_COMMANDS = [
   'docs/guides/security.md',
   'docs/guides/store.md',
   'docs/guides/znodes.md',
-  'docs/recipes/barrier.md',
   'docs/recipes/config.md',
   'docs/recipes/discovery.md',
   'docs/recipes/leader-election.md',
   'docs/recipes/lock.md',
-  'docs/recipes/read-write-lock.md',
   'docs/recipes/schedule.md',
-  'docs/recipes/semaphore.md',
-  'docs/recipes/shared-value.md',
+  'docs/recipes/shared-state.md',
+  'docs/recipes/synchronization.md',
   'docs/recipes/topics.md',
   'docs/recipes/ttl-locks.md',
   'docs/reference/rules/recovery.md',
