@@ -41,6 +41,5 @@ export const WITH_COMMANDS = [
   'docs/recipes/shared-state.md',
   'docs/recipes/synchronization.md',
   'docs/recipes/topics.md',
-  'docs/recipes/ttl-locks.md',
   'docs/reference/rules/recovery.md',
 ]
