@@ -153,6 +153,17 @@ const SCENARIOS: Record<string, (run: Run) => Promise<void>> = {
     await conclave(['hub', 'secrets', 'revoke', 'billing', '--data', local.DATA])
     expect(await run('status', { CONCLAVE_CONNECT: url })).toMatch(/^conclave: .*secret/)
   },
+
+  async 'Data is damaged'(run) {
+    await using scene = await hubScene()
+    const env = await operatorOf(scene)
+    await run('doctor', env)
+    await run('repair --dry-run', env, 0)
+    await run('repair  ', env, 0)
+  },
+
+  // The introduction's scenario runs the command. This section only shows its output.
+  async 'What doctor checks'() {},
 }
 
 const sections = readText('docs/guides/troubleshooting.md')
