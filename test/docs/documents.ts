@@ -17,10 +17,8 @@ export const WITH_PROGRAMS = [
   'docs/errors.md',
   'docs/guides/access.md',
   'docs/guides/bullmq.md',
-  'docs/guides/changing-tasks.md',
-  'docs/guides/history.md',
   'docs/guides/installing.md',
-  'docs/guides/task-status.md',
+  'docs/guides/managing-tasks.md',
   'docs/guides/workers.md',
   'docs/reference/rules/sessions-and-watches.md',
 ]

@@ -36,9 +36,9 @@ const RENAMED: Readonly<Record<string, string>> = {
   'docs/guides/steps.md': 'docs/guides/workflows.md',
   'docs/guides/traps.md': 'docs/guides/pitfalls.md',
   'docs/guides/copies.md': 'docs/guides/process-supervision.md',
-  'docs/guides/page-of-jobs.md': 'docs/guides/task-status.md',
+  'docs/guides/page-of-jobs.md': 'docs/guides/managing-tasks.md',
   'docs/guides/three-hubs.md': 'docs/guides/high-availability.md',
-  'docs/guides/removing-tasks.md': 'docs/guides/changing-tasks.md',
+  'docs/guides/removing-tasks.md': 'docs/guides/managing-tasks.md',
   'docs/guides/typed-queues.md': 'docs/guides/workers.md',
   'docs/recipes/start-and-stop.md': 'docs/recipes/graceful-shutdown.md',
 }

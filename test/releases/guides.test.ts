@@ -16,7 +16,7 @@ import { describeGuide, followTesting, WITH_WORKERS } from '../docs/worker-guide
 const PLACES = ['README.md', 'docs/guides', 'docs/recipes', 'docs/reference/rules']
 
 /** This guide runs even if it is unchanged, so that this file is known to work on the day that it is needed. */
-const SAMPLE = 'docs/guides/history.md'
+const SAMPLE = 'docs/recipes/lock.md'
 
 /** Their programs need more than a server, such as a database or certificates. */
 const LEFT_OUT = [
