@@ -7,6 +7,8 @@ import type { Example } from './examples.ts'
 import type { Page } from './page.ts'
 
 export interface Guide {
+  /** Whether the guide is that of an earlier release. */
+  isReleased: boolean
   page: Page
   cluster: Cluster
   /** The web service that replaces `https://example.com`. */
@@ -15,7 +17,7 @@ export interface Guide {
   block(text: string): Example
 }
 
-/** Runs the tasks of each guide. A test of a new task must check that its guide has the task, because the last release's guide lacks it. */
+/** Runs the tasks of each guide. Test a new task with `testOf`, because the last release's guide lacks it. */
 export const SUITES: Readonly<Record<string, (guide: Guide) => void>> = {
   'docs/guides/queues.md': guide => {
     test('docs - a task that waits after a 429 loses no attempt', async () => {
@@ -40,6 +42,12 @@ export const SUITES: Readonly<Record<string, (guide: Guide) => void>> = {
       })
       expect((await webhooks.stats()).failed).toBeGreaterThan(1)
     })
+
+    testOf(guide, 'pay')('docs - an idempotent payment succeeds', async () => {
+      expect(await (await guide.cluster.queue('webhooks').add('pay', `${guide.url}/201`)).result()).toBe(201)
+    })
+
+    testHopelessTask(guide, 'webhooks')
   },
 
   'docs/guides/workflows.md': guide => {
@@ -70,53 +78,17 @@ export const SUITES: Readonly<Record<string, (guide: Guide) => void>> = {
       guide.page.write('words.txt', 'one two\nthree\n')
       expect(await (await guide.cluster.queue('albums').add('countFile', 'words.txt')).result()).toBe(3)
     })
+
+    testOf(guide, 'poll')('docs - a workflow restarts until it is ready', async () => {
+      expect(await (await guide.cluster.queue('albums').add('poll', 1)).result()).toBe('ready after 3 tries')
+    })
+
+    testReplayRules(guide, 'albums')
   },
 
   'docs/guides/pitfalls.md': guide => {
-    const add = (task: string, input: unknown = null) => guide.cluster.queue('traps').add(task, input)
-
-    test('docs - a hopeless task ends in its first attempt', async () => {
-      const task = await add('notify', `${guide.url}/410`)
-      await expect(task.result()).rejects.toThrow('the receiver is gone')
-      expect(await task.info()).toMatchObject({ state: 'dead', attempts: 1 })
-    })
-
-    test('docs - a child keeps its date', async () => {
-      expect(await (await add('report')).result()).toMatch(/^the report of \d{4}$/)
-    })
-
-    test('docs - a step keeps its random value across a wait', async () => {
-      const task = await add('confirm')
-      await eventually(async () => (await task.info()).state === 'parked')
-      await task.send('entered', (await task.info()).steps![0]!.value)
-      expect(await task.result()).toBe(true)
-    })
-
-    test('docs - a loop takes one event in each round', async () => {
-      const task = await add('collect', 2)
-      await task.send('vote', 'yes')
-      await task.send('vote', 'no')
-      expect(await task.result()).toEqual(['yes', 'no'])
-    })
-
-    test('docs - a step behind a race runs at once', async () => {
-      expect(await (await add('escalate', guide.url)).result()).toBe('escalated')
-    })
-
-    test('docs - a flow recognizes an error by its name, and compensates', async () => {
-      const task = await add('book', guide.url)
-      await expect(task.result()).rejects.toThrow('the booking is declined')
-      expect((await task.info()).steps).toContainEqual(
-        expect.objectContaining({ name: 'release', value: 200 }),
-      )
-    })
-
-    test('docs - a step opens and closes its file', async () => {
-      const task = await add('sign', 'signatures.txt')
-      await task.send('signed', 'Ada')
-      await task.result()
-      expect(readFileSync(join(guide.page.folder, 'signatures.txt'), 'utf8')).toBe('Ada\n')
-    })
+    testHopelessTask(guide, 'traps')
+    testReplayRules(guide, 'traps')
   },
 
   'docs/guides/jobs.md': guide => {
@@ -163,4 +135,60 @@ export const SUITES: Readonly<Record<string, (guide: Guide) => void>> = {
   'docs/guides/calls.md': guide => {
     test('docs - the command line calls a task', () => guide.page.follow('conclave call'))
   },
+}
+
+/** Returns `test`, or a no-op if the guide of an earlier release lacks the task. */
+function testOf(guide: Guide, task: string): (name: string, run: () => Promise<void>) => void {
+  return guide.isReleased && guide.block(`function ${task}(`) === undefined ? () => {} : test
+}
+
+function testHopelessTask(guide: Guide, name: string): void {
+  const queue = () => guide.cluster.queue(name)
+
+    testOf(guide, 'notify')('docs - a hopeless task ends in its first attempt', async () => {
+      const task = await queue().add('notify', `${guide.url}/410`)
+      await expect(task.result()).rejects.toThrow('the receiver is gone')
+      expect(await task.info()).toMatchObject({ state: 'dead', attempts: 1 })
+    })
+}
+
+function testReplayRules(guide: Guide, name: string): void {
+  const queue = () => guide.cluster.queue(name)
+
+    testOf(guide, 'report')('docs - a child keeps its date', async () => {
+      expect(await (await queue().add('report', null)).result()).toMatch(/^the report of \d{4}$/)
+    })
+
+    testOf(guide, 'confirm')('docs - a step keeps its random value across a wait', async () => {
+      const task = await queue().add('confirm', null)
+      await eventually(async () => (await task.info()).state === 'parked')
+      await task.send('entered', (await task.info()).steps![0]!.value)
+      expect(await task.result()).toBe(true)
+    })
+
+    testOf(guide, 'collect')('docs - a loop takes one event in each round', async () => {
+      const task = await queue().add('collect', 2)
+      await task.send('vote', 'yes')
+      await task.send('vote', 'no')
+      expect(await task.result()).toEqual(['yes', 'no'])
+    })
+
+    testOf(guide, 'escalate')('docs - a step behind a race runs at once', async () => {
+      expect(await (await queue().add('escalate', guide.url)).result()).toBe('escalated')
+    })
+
+    testOf(guide, 'book')('docs - a flow recognizes an error by its name, and compensates', async () => {
+      const task = await queue().add('book', guide.url)
+      await expect(task.result()).rejects.toThrow('the booking is declined')
+      expect((await task.info()).steps).toContainEqual(
+        expect.objectContaining({ name: 'release', value: 200 }),
+      )
+    })
+
+    testOf(guide, 'sign')('docs - a step opens and closes its file', async () => {
+      const task = await queue().add('sign', 'signatures.txt')
+      await task.send('signed', 'Ada')
+      await task.result()
+      expect(readFileSync(join(guide.page.folder, 'signatures.txt'), 'utf8')).toBe('Ada\n')
+    })
 }

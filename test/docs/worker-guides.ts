@@ -27,6 +27,8 @@ async function startService(): Promise<Server> {
 }
 
 interface GuideOptions {
+  /** Only the last release has this guide. */
+  readonly isRemoved?: boolean
   /** Texts that mark the programs which the guide's suite runs itself. Every other program must end without an error. */
   readonly own?: readonly string[]
   /** Files without exports that the node must load, too. */
@@ -44,7 +46,7 @@ export const WITH_WORKERS: Readonly<Record<string, GuideOptions>> = {
     someTask: ({ cluster, url }) => cluster.queue('webhooks').add('deliver', { url }),
   },
   'docs/guides/workflows.md': {},
-  'docs/guides/pitfalls.md': { queues: ['traps', 'payments'] },
+  'docs/guides/pitfalls.md': { isRemoved: true, queues: ['traps', 'payments'] },
   'docs/guides/jobs.md': {},
   'docs/guides/tasks.md': { imports: ['traced-tasks.ts'] },
   'docs/guides/calls.md': {},
@@ -63,7 +65,8 @@ export function describeGuide(document: string): void {
   const exports = (code: string) => /^export /m.test(code)
 
   describe(`docs - ${document}`, () => {
-    const guide = { block: (text: string) => examples.find(({ code }) => code.includes(text))! } as Guide
+    const block = (text: string) => examples.find(({ code }) => code.includes(text))!
+    const guide = { isReleased: document !== pathOf(document), block } as Guide
     let service: Server
     beforeAll(async () => {
       service = await startService()
