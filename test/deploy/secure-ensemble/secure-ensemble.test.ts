@@ -14,7 +14,7 @@ const NODE = `'${process.execPath}'`
 const ON_DEBIAN = 'export CONCLAVE_ZOOKEEPER_HOME=/usr/share/java\n'
 
 const guide = (heading: string, language?: string): string =>
-  blockOf('without-a-hub/secure-ensemble.md', heading, language)
+  blockOf('without-a-hub/ensemble.md', heading, language)
 const support = (name: string): string => fileURLToPath(new URL(`support/${name}`, import.meta.url))
 
 let machines: Machines
@@ -92,9 +92,9 @@ describe(
   { tags: ['current-zookeeper', 'debian-zookeeper', 'root'], timeout: 900_000 },
   () => {
     test("the guide's commands give a cluster that works through a crash, a renewal and an upgrade, and is closed to strangers", async () => {
-      const installation = await onDesk(guide('Run a secure ensemble'))
+      const installation = await onDesk(guide('Set up an ensemble'))
       expect(installation).toBe(
-        guide('Run a secure ensemble', 'text').replaceAll('/home/me', machines.fileOn('desk')),
+        guide('Set up an ensemble', 'text').replaceAll('/home/me', machines.fileOn('desk')),
       )
       // Only zk3 gets the pinned release at first.
       const lines = installation.split('\n')
@@ -152,7 +152,7 @@ describe(
       const restarts = await onDesk(guide('Renew the certificates'))
       expect(serialIn('ensemble/zk1/server.pem')).not.toBe(oldSerial)
       await copyClientFolder('ensemble', SERVERS)
-      expect(await onDesk(blockOf('without-a-hub/ensemble.md', 'Upgrade ZooKeeper'))).toBe(restarts)
+      expect(await onDesk(guide('Upgrade ZooKeeper'))).toBe(restarts)
       expect((await onDesk(restarts)).match(/3.9.6 runs as (leader|follower)/g)).toHaveLength(SERVERS.length)
       for (const host of SERVERS) {
         expect(await serialShownOn(`${host}:2281`, client)).toBe(serialIn(`ensemble/${host}/server.pem`))
@@ -198,7 +198,7 @@ describe(
       await onDesk(MAKE_COMPANY_AUTHORITY)
       const plainInstallation = await onDesk('conclave ensemble init --hosts zk1,zk2,zk3 --out ensemble')
       const secureInstallation = await onDesk(guide('Use your own certificate authority'))
-      const settings = blockOf('security.md', 'TLS encryption', 'properties')
+      const settings = blockOf('security.md', 'TLS for ZooKeeper', 'properties')
       appendFileSync(machines.fileOn('desk', 'ensemble/zk1/zoo.cfg'), settings)
       appendFileSync(
         machines.fileOn('desk', 'ensemble/zk2/zoo.cfg'),
