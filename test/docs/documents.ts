@@ -15,17 +15,16 @@ export const WITH_PROGRAMS = [
   'packages/protocol/README.md',
   'packages/core/README.md',
   'docs/errors.md',
-  'docs/guides/access.md',
   'docs/guides/bullmq.md',
   'docs/guides/installing.md',
   'docs/guides/managing-tasks.md',
+  'docs/guides/security.md',
   'docs/guides/workers.md',
   'docs/reference/rules/sessions-and-watches.md',
 ]
 
 /** Each `console` block in these documents runs alone. */
 export const WITH_COMMANDS = [
-  'docs/guides/access.md',
   'docs/guides/backup.md',
   'docs/guides/run-one-at-a-time.md',
   'docs/guides/security.md',
