@@ -1,11 +1,18 @@
 // @module-tag quick
 
+import { execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import { expect, test } from 'vitest'
+import { RELEASES } from '../../scripts/releases.mjs'
 import { findFiles, readText, root } from './repository.ts'
 
 const withoutCode = (text: string) => text.replaceAll(/^```[\s\S]*?^```/gm, '')
+
+function anchorOf(heading: string): string {
+  const words = heading.replaceAll(/\]\(.*?\)/g, '').toLowerCase()
+  return words.replaceAll(/[^\p{L}\d _-]/gu, '').replaceAll(' ', '-')
+}
 
 /** The anchors that GitHub gives a document. */
 function anchorsOf(document: string): ReadonlySet<string> {
@@ -13,8 +20,7 @@ function anchorsOf(document: string): ReadonlySet<string> {
   const anchors = new Set([...text.matchAll(/<a id="(.*?)"/g)].map(([, id]) => id!))
   const counts = new Map<string, number>()
   for (const [, heading] of text.matchAll(/^#+ (.*)/gm)) {
-    const words = heading!.replaceAll(/\]\(.*?\)/g, '').toLowerCase()
-    const anchor = words.replaceAll(/[^\p{L}\d _-]/gu, '').replaceAll(' ', '-')
+    const anchor = anchorOf(heading!)
     const count = counts.get(anchor) ?? 0
     counts.set(anchor, count + 1)
     anchors.add(count === 0 ? anchor : `${anchor}-${count}`)
@@ -36,4 +42,36 @@ test('docs - each link leads to a file, and to a heading of that file', () => {
     ),
   )
   expect(broken).toEqual([])
+})
+
+/** Matches `docs/a.md`, `docs/a.md#anchor` and `'A heading' in docs/a.md`. */
+const PRINTED_LINK = /(?:['"]([\w ]+)['"] in )?(docs\/[\w/-]+\.md)(?:#([\w-]+))?/g
+const SOURCE_COMMENT = /^\s*(\/\/|\/?\*)/
+
+/** Returns the links in the messages, help texts, alerts and deployment files of a commit, or of the working tree. */
+function printedLinks(...commit: string[]): readonly { page: string; anchor: string | undefined }[] {
+  const places = ['packages/*/src/*', 'packages/*/bin/*', 'bin', 'deploy', ':!*.md', ':!*.test.ts']
+  return execFileSync('git', ['grep', '-hIE', 'docs/|guide to', ...commit, '--', ...places], { cwd: root, encoding: 'utf8' })
+    .replaceAll("Conclave's guide to ensembles", 'docs/guides/without-a-hub/ensemble.md')
+    .split('\n')
+    .filter(line => !SOURCE_COMMENT.test(line))
+    .flatMap(line => [...line.matchAll(PRINTED_LINK)])
+    .map(([, heading, page, anchor]) => ({ page: page!, anchor: heading === undefined ? anchor : anchorOf(heading) }))
+}
+
+function expectToExist(links: ReturnType<typeof printedLinks>): void {
+  expect(links).toContainEqual({ page: 'docs/guides/alerts.md', anchor: 'conclavenoquorum' })
+  expect(links).toContainEqual({ page: 'docs/guides/without-a-hub/ensemble.md', anchor: 'empty-servers' })
+  const broken = links.filter(
+    ({ page, anchor }) => !existsSync(join(root, page)) || (anchor !== undefined && !anchorsOf(page).has(anchor)),
+  )
+  expect(broken).toEqual([])
+}
+
+test('docs - each link that this build prints leads to its page and heading', () => {
+  expectToExist(printedLinks())
+})
+
+test('docs - each link that a release prints still leads to its page and heading', { tags: ['ci'] }, () => {
+  expectToExist(Object.values(RELEASES).flatMap(commit => printedLinks(commit)))
 })
