@@ -51,19 +51,26 @@ const SOURCE_COMMENT = /^\s*(\/\/|\/?\*)/
 /** Returns the links in the messages, help texts, alerts and deployment files of a commit, or of the working tree. */
 function printedLinks(...commit: string[]): readonly { page: string; anchor: string | undefined }[] {
   const places = ['packages/*/src/*', 'packages/*/bin/*', 'bin', 'deploy', ':!*.md', ':!*.test.ts']
-  return execFileSync('git', ['grep', '-hIE', 'docs/|guide to', ...commit, '--', ...places], { cwd: root, encoding: 'utf8' })
+  return execFileSync('git', ['grep', '-hIE', 'docs/|guide to', ...commit, '--', ...places], {
+    cwd: root,
+    encoding: 'utf8',
+  })
     .replaceAll("Conclave's guide to ensembles", 'docs/guides/without-a-hub/ensemble.md')
     .split('\n')
     .filter(line => !SOURCE_COMMENT.test(line))
     .flatMap(line => [...line.matchAll(PRINTED_LINK)])
-    .map(([, heading, page, anchor]) => ({ page: page!, anchor: heading === undefined ? anchor : anchorOf(heading) }))
+    .map(([, heading, page, anchor]) => ({
+      page: page!,
+      anchor: heading === undefined ? anchor : anchorOf(heading),
+    }))
 }
 
 function expectToExist(links: ReturnType<typeof printedLinks>): void {
   expect(links).toContainEqual({ page: 'docs/guides/alerts.md', anchor: 'conclavenoquorum' })
   expect(links).toContainEqual({ page: 'docs/guides/without-a-hub/ensemble.md', anchor: 'empty-servers' })
   const broken = links.filter(
-    ({ page, anchor }) => !existsSync(join(root, page)) || (anchor !== undefined && !anchorsOf(page).has(anchor)),
+    ({ page, anchor }) =>
+      !existsSync(join(root, page)) || (anchor !== undefined && !anchorsOf(page).has(anchor)),
   )
   expect(broken).toEqual([])
 }

@@ -145,50 +145,48 @@ function testOf(guide: Guide, task: string): (name: string, run: () => Promise<v
 function testHopelessTask(guide: Guide, name: string): void {
   const queue = () => guide.cluster.queue(name)
 
-    testOf(guide, 'notify')('docs - a hopeless task ends in its first attempt', async () => {
-      const task = await queue().add('notify', `${guide.url}/410`)
-      await expect(task.result()).rejects.toThrow('the receiver is gone')
-      expect(await task.info()).toMatchObject({ state: 'dead', attempts: 1 })
-    })
+  testOf(guide, 'notify')('docs - a hopeless task ends in its first attempt', async () => {
+    const task = await queue().add('notify', `${guide.url}/410`)
+    await expect(task.result()).rejects.toThrow('the receiver is gone')
+    expect(await task.info()).toMatchObject({ state: 'dead', attempts: 1 })
+  })
 }
 
 function testReplayRules(guide: Guide, name: string): void {
   const queue = () => guide.cluster.queue(name)
 
-    testOf(guide, 'report')('docs - a child keeps its date', async () => {
-      expect(await (await queue().add('report', null)).result()).toMatch(/^the report of \d{4}$/)
-    })
+  testOf(guide, 'report')('docs - a child keeps its date', async () => {
+    expect(await (await queue().add('report', null)).result()).toMatch(/^the report of \d{4}$/)
+  })
 
-    testOf(guide, 'confirm')('docs - a step keeps its random value across a wait', async () => {
-      const task = await queue().add('confirm', null)
-      await eventually(async () => (await task.info()).state === 'parked')
-      await task.send('entered', (await task.info()).steps![0]!.value)
-      expect(await task.result()).toBe(true)
-    })
+  testOf(guide, 'confirm')('docs - a step keeps its random value across a wait', async () => {
+    const task = await queue().add('confirm', null)
+    await eventually(async () => (await task.info()).state === 'parked')
+    await task.send('entered', (await task.info()).steps![0]!.value)
+    expect(await task.result()).toBe(true)
+  })
 
-    testOf(guide, 'collect')('docs - a loop takes one event in each round', async () => {
-      const task = await queue().add('collect', 2)
-      await task.send('vote', 'yes')
-      await task.send('vote', 'no')
-      expect(await task.result()).toEqual(['yes', 'no'])
-    })
+  testOf(guide, 'collect')('docs - a loop takes one event in each round', async () => {
+    const task = await queue().add('collect', 2)
+    await task.send('vote', 'yes')
+    await task.send('vote', 'no')
+    expect(await task.result()).toEqual(['yes', 'no'])
+  })
 
-    testOf(guide, 'escalate')('docs - a step behind a race runs at once', async () => {
-      expect(await (await queue().add('escalate', guide.url)).result()).toBe('escalated')
-    })
+  testOf(guide, 'escalate')('docs - a step behind a race runs at once', async () => {
+    expect(await (await queue().add('escalate', guide.url)).result()).toBe('escalated')
+  })
 
-    testOf(guide, 'book')('docs - a flow recognizes an error by its name, and compensates', async () => {
-      const task = await queue().add('book', guide.url)
-      await expect(task.result()).rejects.toThrow('the booking is declined')
-      expect((await task.info()).steps).toContainEqual(
-        expect.objectContaining({ name: 'release', value: 200 }),
-      )
-    })
+  testOf(guide, 'book')('docs - a flow recognizes an error by its name, and compensates', async () => {
+    const task = await queue().add('book', guide.url)
+    await expect(task.result()).rejects.toThrow('the booking is declined')
+    expect((await task.info()).steps).toContainEqual(expect.objectContaining({ name: 'release', value: 200 }))
+  })
 
-    testOf(guide, 'sign')('docs - a step opens and closes its file', async () => {
-      const task = await queue().add('sign', 'signatures.txt')
-      await task.send('signed', 'Ada')
-      await task.result()
-      expect(readFileSync(join(guide.page.folder, 'signatures.txt'), 'utf8')).toBe('Ada\n')
-    })
+  testOf(guide, 'sign')('docs - a step opens and closes its file', async () => {
+    const task = await queue().add('sign', 'signatures.txt')
+    await task.send('signed', 'Ada')
+    await task.result()
+    expect(readFileSync(join(guide.page.folder, 'signatures.txt'), 'utf8')).toBe('Ada\n')
+  })
 }
