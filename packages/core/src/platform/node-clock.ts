@@ -40,7 +40,8 @@ function timersOf(timeouts: Timeouts): Clock['setTimer'] {
       )
       if (options?.unref === true) handle.unref()
     }
-    wait(delayMs)
+    // Node.js 21 and later warn of a negative delay, which is only a deadline that has passed.
+    wait(Math.max(delayMs, 0))
     return { cancel: () => timeouts.clearTimeout(handle) }
   }
 }

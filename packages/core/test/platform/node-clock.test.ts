@@ -16,3 +16,13 @@ test('timer - it can be longer than those of Node.js', () => {
   vi.advanceTimersByTime(1)
   expect(fired).toEqual(['60 days'])
 })
+
+test('timer - a deadline that has passed gives no negative delay, of which Node.js would warn', () => {
+  const setTimeout = vi.spyOn(globalThis, 'setTimeout')
+  const callback = vi.fn()
+  nodeClock.setTimer(-2.5, callback)
+  expect(setTimeout.mock.calls).toEqual([[callback, 0]])
+  setTimeout.mockRestore()
+  vi.advanceTimersByTime(1)
+  expect(callback).toHaveBeenCalledOnce()
+})
