@@ -12,6 +12,8 @@ import { nowMs, PROGRAMS, SYSTEMS, type SystemName } from './systems.ts'
 /** With its timestamp, a message has about 200 bytes. */
 const PAD = 'x'.repeat(163)
 const WARM_UP_MS = 2_000
+/** Subscribers learn their number, and so their poll interval, with their first report of metrics. */
+const WARM_UP_MS_PER_SUBSCRIBER = 200
 const PEAK_UNDELIVERED = 2_000
 const FLOOD_UNCONFIRMED = 5_000
 
@@ -89,7 +91,7 @@ async function measure(
         () => count.confirmed++,
       )
   }, 1)
-  await sleep(WARM_UP_MS)
+  await sleep(system === 'topic' ? Math.max(WARM_UP_MS, subscribers * WARM_UP_MS_PER_SUBSCRIBER) : WARM_UP_MS)
   const cpuBefore = cpuSecondsOfTree([pid])
   await audience.ask('report')
   const startMs = nowMs()

@@ -10,7 +10,8 @@ import type { Stage } from '../harness/stage.ts'
 const BYTES_PER_TASK = 16
 /** A system that adds much faster than it works has a backlog after its warm-up. */
 const DRAIN_MS = 300_000
-const WARM_UP_TASKS = { busy: 200_000, light: 20_000 }
+/** Java's optimizing compiler needs about 60,000 lone commits, and takes up to half a core until then. */
+const WARM_UP_TASKS = { busy: 200_000, light: 60_000 }
 /** A lower rate would take too long to warm up, and uses the same code. */
 const MIN_WARM_UP_RATE = 1_000
 
@@ -32,11 +33,11 @@ export function added(title: string, load: AddedLoad): Comparison {
 }
 
 function warmUpOf(load: AddedLoad): Comparison['warmUp'] {
-  const loneAdds = { tasks: WARM_UP_TASKS.light, name: 'lone adds' }
-  if ('producers' in load) return load.producers > 1 ? { tasks: WARM_UP_TASKS.busy } : loneAdds
-  if (load.perSecond >= MIN_WARM_UP_RATE) return { tasks: WARM_UP_TASKS.light }
-  const faster = { ...load, perSecond: MIN_WARM_UP_RATE }
-  return { ...loneAdds, run: (stage, seconds) => runTurn(stage, faster, seconds) }
+  const tasks = WARM_UP_TASKS.light
+  if ('producers' in load && load.producers > 1) return { tasks: WARM_UP_TASKS.busy }
+  if ('perSecond' in load && load.perSecond >= MIN_WARM_UP_RATE) return { tasks }
+  const faster = { processes: load.processes, perSecond: MIN_WARM_UP_RATE }
+  return { tasks, name: 'lone adds', run: (stage, seconds) => runTurn(stage, faster, seconds) }
 }
 
 async function runTurn({ producers, folder }: Stage, load: AddedLoad, seconds: number): Promise<Turn> {
