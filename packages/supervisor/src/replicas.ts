@@ -7,6 +7,7 @@ import { ReplicaProcess, type ProcessContext } from './process/replica-process.t
 import type { Coordinator, RestartResult } from './contract.ts'
 import { StatusReader } from './status-reader.ts'
 import type { StablePort, StablePortEvent } from './proxy/stable-port.ts'
+import type { Crash } from './machines/failure-history.ts'
 import { describePortOutage } from './machines/port-outage.ts'
 import type { RestartOrder } from './machines/release-machine.ts'
 import type { ReplicaEvent } from './machines/replica-events.ts'
@@ -41,6 +42,8 @@ export class Replicas {
   readonly #runner: MachineRunner<SupervisorEvent, SupervisorEffect>
   readonly #processes = new Map<ReplicaView, ReplicaProcess>()
   readonly #closedSessions = new WeakSet<ReplicaView>()
+  /** Each time is converted once, because a time that jitters would rewrite the agent's record. */
+  readonly #crashTimes = new WeakMap<Crash, number>()
   readonly #restarts = new Map<string, Deferred<RestartResult>>()
   readonly #closed = deferred()
   #hasServers = false
@@ -116,8 +119,22 @@ export class Replicas {
     this.step({ type: 'replica', id, event })
   }
 
-  describe(): readonly CopyInfo[] {
-    return this.views.describe(replica => this.#processes.get(replica)?.startedAtMs)
+  /** `memory` has the replicas' ids as keys. */
+  describe(memory: ReadonlyMap<number, number>): readonly CopyInfo[] {
+    return this.views.describe(
+      replica => ({
+        startedAtMs: this.#processes.get(replica)?.startedAtMs,
+        memoryBytes: memory.get(replica.id),
+      }),
+      crash => this.#wallTimeOf(crash),
+    )
+  }
+
+  #wallTimeOf(crash: Crash): number {
+    const { clock } = this.#options.platform
+    const wallMs = this.#crashTimes.get(crash) ?? Math.round(clock.wallMs() - (clock.nowMs() - crash.atMs))
+    this.#crashTimes.set(crash, wallMs)
+    return wallMs
   }
 
   onPortEvent(event: StablePortEvent): void {

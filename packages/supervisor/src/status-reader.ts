@@ -9,6 +9,7 @@ import type {
   RolloutInfo,
 } from './machines/status.ts'
 import type { AgentNode } from './agent-events.ts'
+import type { Crash } from './machines/failure-history.ts'
 import { NOT_CONNECTED } from './machines/readiness.ts'
 import type { BakeReport } from './machines/release-machine.ts'
 import type { ReplicaView } from './machines/replica-machine.ts'
@@ -20,6 +21,9 @@ import type { HostTraffic } from './machines/traffic-meter.ts'
 const MAX_PROBLEM_CHARS = 500
 /** A replica may lead an election for each of many shards. */
 const MAX_LISTED_ELECTIONS = 8
+const MAX_LISTED_PIDS = 8
+/** Every replica keeps the cause of its last crash, so the limit is lower than that of a problem. */
+const MAX_CAUSE_CHARS = 200
 
 const STORED_STATES = {
   starting: 'starting',
@@ -97,17 +101,25 @@ export class StatusReader {
   }
 
   /** For the agent's znode. */
-  describe(startedAtMsOf: (replica: ReplicaView) => number | undefined): readonly CopyInfo[] {
-    const { table, desire } = this.#supervisor
+  describe(
+    measuresOf: (replica: ReplicaView) => Pick<CopyInfo, 'startedAtMs' | 'memoryBytes'> | undefined,
+    wallTimeOf: (crash: Crash) => number = ({ atMs }) => atMs,
+  ): readonly CopyInfo[] {
+    const { table, desire, history } = this.#supervisor
     const replicas = new Set([...table.sorted.map(({ replica }) => replica), ...table.running.values()])
     return [...replicas].map(replica => {
       const { place, state, process } = replica
-      const { member, leads } = replica.reports
+      const { member, leads, pids } = replica.reports
+      const crash = history.lastCrashes.get(place)
+      const childPids = pids.filter(pid => pid !== process?.pid).slice(0, MAX_LISTED_PIDS)
       const known = {
         name: this.nameOf(replica),
         place,
         restarts: table.places.get(place)?.restarts ?? 0,
         problem: replica.problem?.slice(0, MAX_PROBLEM_CHARS),
+        ...(crash && {
+          lastCrash: { atMs: wallTimeOf(crash), cause: crash.cause.slice(0, MAX_CAUSE_CHARS) },
+        }),
       }
       if (state === 'exited')
         return { ...known, isNode: false, state: desire?.vacant.includes(place) ? 'drained' : 'down' }
@@ -119,7 +131,8 @@ export class StatusReader {
         release: replica.release?.info,
         pid: process?.pid,
         port: process?.port,
-        startedAtMs: startedAtMsOf(replica),
+        ...(childPids.length > 0 && { childPids }),
+        ...measuresOf(replica),
         leads: leads.length === 0 ? undefined : leads.slice(0, MAX_LISTED_ELECTIONS),
       }
     })

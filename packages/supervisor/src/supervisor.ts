@@ -139,7 +139,7 @@ export class Supervisor {
     const problems = [(needsPort && portProblem) || health.problem, nextBoot.problem]
     return {
       nodes: views.nodes(),
-      copies: this.#replicas.describe(),
+      copies: this.#replicas.describe(this.#usage.memoryByReplica),
       furtherNodes: views.furtherNodes(),
       health: {
         ...health,

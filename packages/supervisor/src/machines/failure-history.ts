@@ -7,6 +7,12 @@ export const RECOVERY_MS = 60_000
 /** A replica that is not healthy again this long after a problem is a shortfall. */
 export const SHORTFALL_MS = 30_000
 
+/** The time is monotonic. */
+export interface Crash {
+  readonly atMs: number
+  readonly cause: string
+}
+
 interface ReplicaHistory {
   /** The latest failures, the oldest first. */
   failuresMs: readonly number[]
@@ -21,12 +27,15 @@ interface ReplicaHistory {
 export class FailureHistory {
   failures = 0
   lastFailure: string | undefined
+  /** The latest failure in each place. Unlike a crash loop, it outlasts a deployment. */
+  readonly lastCrashes = new Map<number, Crash>()
   readonly #replicas = new Map<number, ReplicaHistory>()
 
   /** A deliberate kill is no sign of a crash loop. */
   onFailure(place: number, cause: string, nowMs: number, isDeliberate = false): void {
     this.failures++
     this.lastFailure = `replica ${place} failed: ${cause}`
+    this.lastCrashes.set(place, { atMs: nowMs, cause })
     const replica = this.#noteProblem(place, cause, nowMs)
     if (!isDeliberate) replica.failuresMs = [...replica.failuresMs, nowMs].slice(-CRASH_LOOP_FAILURES)
   }

@@ -10,6 +10,8 @@ export const CHANNEL: Sender = 'channel'
 const MAX_NODES = 64
 
 interface Thread {
+  /** Set once the thread has opened a session. */
+  pid?: number
   /** The paths of the elections that it leads. */
   readonly elections: Set<string>
   readonly candidacies: Map<string, CandidateReport>
@@ -55,6 +57,11 @@ export class ReplicaReports {
     return [...new Set([...this.#threads.values()].flatMap(({ elections }) => [...elections]))]
   }
 
+  /** The processes that have opened a session, and still run. */
+  get pids(): readonly number[] {
+    return [...new Set([...this.#threads.values()].flatMap(({ pid }) => pid ?? []))]
+  }
+
   get instances(): readonly InstanceReport[] {
     return [...this.#threads.values()].flatMap(({ instances }) => [...instances.values()])
   }
@@ -91,6 +98,7 @@ export class ReplicaReports {
         return
       case 'opened':
         this.session = 'opened'
+        this.#threadOf(sender).pid = report.process?.pid
         return
       case 'joining':
         if (speaks) this.#joiner = sender

@@ -22,7 +22,7 @@ export interface RolloutInfo {
 
 /** One replica of an agent's program. */
 export interface CopyInfo {
-  /** Its node ID. A replica that is not a node has a name that ends in its number. */
+  /** Its node ID. A replica that is not a node has an ID that ends in its number. */
   readonly name: string
   /** Its number on its host, from 0. */
   readonly place: number
@@ -46,6 +46,12 @@ export interface CopyInfo {
   readonly leads?: readonly string[] | undefined
   /** Absent under agents up to 0.7.0, and for a replica without a process. */
   readonly release?: ReleaseInfo | undefined
+  /** Up to eight further processes that have a session, such as the child of `npm start`. Absent under agents up to 0.8.0. */
+  readonly childPids?: readonly number[] | undefined
+  /** The resident memory of all its processes. Absent under agents up to 0.8.0, on Windows, and before the first sample. */
+  readonly memoryBytes?: number | undefined
+  /** The latest failure of a replica with this number. `atMs` is in milliseconds since the Unix epoch. Absent under agents up to 0.8.0. */
+  readonly lastCrash?: { readonly atMs: number; readonly cause: string } | undefined
 }
 
 /** The state of a program's replicas, on one host or on all. */

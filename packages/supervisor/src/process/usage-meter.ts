@@ -10,6 +10,8 @@ export const MEMORY_INTERVAL_MS = 2_000
 /** Measures the memory and the CPU usage of an agent's replicas. */
 export class UsageMeter {
   total: { readonly memoryBytes: number; readonly cpu: number } | undefined
+  /** By the replicas' ids. It changes only with the total, or when a replica is new. */
+  memoryByReplica: ReadonlyMap<number, number> = new Map()
   readonly #clock: Clock
   readonly #cpuMsByFamily = new WeakMap<ProcessFamily, number>()
   #period: { readonly sinceMs: number; cpuMs: number }
@@ -31,8 +33,11 @@ export class UsageMeter {
       this.#period.cpuMs += Math.max(0, usage.cpuMs - (this.#cpuMsByFamily.get(family) ?? 0))
       this.#cpuMsByFamily.set(family, usage.cpuMs)
     }
+    const { total } = this
     if (memory.size === 0) this.total = undefined
     else this.#updateTotal([...memory.values()].reduce((sum, bytes) => sum + bytes))
+    const hasNewReplica = [...memory.keys()].some(id => !this.memoryByReplica.has(id))
+    if (hasNewReplica || this.total !== total) this.memoryByReplica = memory
     return memory
   }
 

@@ -1,4 +1,4 @@
-import { isCount, isRecord, parseJson } from '@conclave/core'
+import { isCount, isRecord, parseJson, type Endpoint } from '@conclave/core'
 import type { CopyInfo, FurtherNode, ProgramHealth, ReleaseInfo, RolloutInfo } from '@conclave/supervisor'
 import { isProgramName } from '../znodes/program-records.ts'
 import { decodeReports, type AgentReports } from './agent-reports.ts'
@@ -44,6 +44,8 @@ export interface StoredAgent extends AgentRecord {
   readonly onlyServes?: boolean | undefined
   /** Absent up to 0.8.0. */
   readonly reports?: AgentReports | undefined
+  /** The stable port. Absent up to 0.8.0. */
+  readonly listen?: Endpoint | undefined
 }
 
 /** The fields that `completeAgent` gives to an agent of any release. */
@@ -84,7 +86,7 @@ export function decodeAgentRecord(data: Uint8Array | null): StoredAgent | undefi
 
 function agentOf(value: Readonly<Record<string, unknown>>): StoredAgent | undefined {
   const { host, pid, capacity, nodes, copies, furtherNodes, runsService, health, onlyServes } = value
-  const { rollsBack, rollout, isStopped, ownReplicas, reports } = value
+  const { rollsBack, rollout, isStopped, ownReplicas, reports, listen } = value
   const isAgent =
     typeof host === 'string' &&
     isCount(pid) &&
@@ -102,6 +104,7 @@ function agentOf(value: Readonly<Record<string, unknown>>): StoredAgent | undefi
     ...(isCount(ownReplicas) && { ownReplicas }),
     ...(onlyServes === true && { onlyServes }),
     ...(reports !== undefined && { reports: decodeReports(reports) }),
+    ...(isListen(listen) && { listen }),
     ...(Array.isArray(furtherNodes) && { furtherNodes: furtherNodes.filter(isFurtherNode) }),
   }
   return { host, pid, capacity, nodes, ...details }
@@ -110,16 +113,26 @@ function agentOf(value: Readonly<Record<string, unknown>>): StoredAgent | undefi
 function isCopy(value: unknown): value is CopyInfo {
   if (!isRecord(value)) return false
   const { name, place, state, isNode, restarts, pid = 0, port = 0, startedAtMs = 0, problem = '' } = value
-  const { leads = [] } = value
+  const { leads = [], childPids = [], memoryBytes = 0, lastCrash } = value
   return (
+    Array.isArray(childPids) &&
     Array.isArray(leads) &&
     [name, problem, ...leads].every(isText) &&
-    [place, restarts, pid, port].every(isCount) &&
+    [place, restarts, pid, port, memoryBytes, ...childPids].every(isCount) &&
+    (lastCrash === undefined || isCrash(lastCrash)) &&
     typeof startedAtMs === 'number' &&
     typeof isNode === 'boolean' &&
     (value['release'] === undefined || isRelease(value['release'])) &&
     COPY_STATES.some(each => each === state)
   )
+}
+
+function isCrash(value: unknown): boolean {
+  return isRecord(value) && Number.isFinite(value['atMs']) && isText(value['cause'])
+}
+
+function isListen(value: unknown): value is Endpoint {
+  return isRecord(value) && isText(value['host']) && isCount(value['port'])
 }
 
 export function isRelease(value: unknown): value is ReleaseInfo {
