@@ -448,6 +448,7 @@ export class Agent {
     const { nodes, copies, furtherNodes, onlyServes, rollout, health, traffic, bake, rejectedFolder } =
       snapshot
     const { inspection, bakeEndsAtMs } = this.#restarts ?? {}
+    const { listen } = this.#options
     const record: StoredAgent = {
       program: this.#options.name,
       host: hostname(),
@@ -463,6 +464,7 @@ export class Agent {
       isStopped: this.#isStopped || undefined,
       ownReplicas: this.#isStopped ? this.#planner.ownSize : undefined,
       health,
+      listen: listen && { host: listen.host ?? '127.0.0.1', port: listen.port },
       reports: { inspection, traffic, bake, bakeEndsAtMs, rejectedFolder },
     }
     return encodeAgentRecord(record, this.#restarts?.answer)

@@ -1,4 +1,4 @@
-import { definedOf, UsageError } from '@conclave/core'
+import { definedOf, formatEndpoint, UsageError } from '@conclave/core'
 import { CRASH_LOOP_FAILURES } from '@conclave/supervisor'
 import type { CopyInfo, ProgramHealth, RolloutInfo } from '../../base/members/agent-record.ts'
 import type { FleetSettings, FleetTarget } from '../../base/znodes/fleet-records.ts'
@@ -37,10 +37,16 @@ export interface ProgramInfo extends ProgramHealth {
   readonly traffic?: ProgramTraffic | undefined
   /** Describes requests or tasks that mostly fail. It is no `problem`, because some programs fail on purpose. */
   readonly warning?: string | undefined
+  /** The URLs of up to 20 stable ports. Absent if there are none, and under agents or hubs up to 0.8.0. */
+  readonly addresses?: readonly string[] | undefined
 }
 
 const MAX_NOT_READY = 20
 const MAX_RELEASES = 20
+const MAX_ADDRESSES = 20
+/** A program's problem quotes the problems of this many hosts, and only names the further hosts. */
+const MAX_QUOTED_HOSTS = 3
+const MAX_NAMED_HOSTS = 20
 
 /** Lists each program that has an agent or a target, the unnamed program first. */
 export function programsOf(
@@ -59,12 +65,14 @@ export function programsOf(
     const notReady = notReadyOf(own)
     const releases = runningReleases(own.filter(({ runsService }) => runsService)).slice(0, MAX_RELEASES)
     const rollout = rolloutOf(own, total.desired)
+    const addresses = addressesOf(own)
     return {
       name,
       target,
       queues: record?.serves?.queues,
       ...total,
-      problem: total.problem ?? outageOf(total, notReady),
+      problem: total.problem ?? outageOf(total, own),
+      ...(addresses.length > 0 && { addresses }),
       ...(notReady.length > 0 && { notReady }),
       ...(releases.length > 0 && { releases }),
       ...definedOf({
@@ -88,6 +96,7 @@ function stoppedState(agents: readonly ListedAgent[]): Partial<ProgramInfo> {
   return {
     isStopped: true,
     desired: 0,
+    addresses: undefined,
     traffic: undefined,
     warning: undefined,
     // The agents sample the usage only every few seconds.
@@ -122,22 +131,44 @@ function notReadyOf(agents: readonly ListedAgent[]): NonNullable<ProgramInfo['no
 }
 
 /** An agent waits before it reports a shortfall, but a program whose replicas are all unready is a problem at once. */
-function outageOf(
-  { desired, ready }: ProgramHealth,
-  [first]: NonNullable<ProgramInfo['notReady']>,
+function outageOf({ desired, ready }: ProgramHealth, agents: readonly ListedAgent[]): string | undefined {
+  if (desired === 0 || ready > 0) return undefined
+  return joinProblems(
+    agents.map(({ host, copies }) => {
+      const first = copies.find(copy => replicaConditionOf(copy) === 'unready')
+      return { host, problem: first && `replica ${first.place} is unready: ${first.problem}` }
+    }),
+  )
+}
+
+/** Names each host that has a problem. */
+function joinProblems(
+  hosts: readonly { readonly host: string; readonly problem?: string | undefined }[],
 ): string | undefined {
-  if (desired === 0 || ready > 0 || first?.condition !== 'unready') return undefined
-  return `on ${first.host}, replica ${first.place} is unready: ${first.problem}`
+  const failing = hosts.filter(({ problem }) => problem !== undefined)
+  if (failing.length === 0) return undefined
+  const quoted = failing.slice(0, MAX_QUOTED_HOSTS).map(({ host, problem }) => `on ${host}, ${problem}`)
+  const named = failing.slice(MAX_QUOTED_HOSTS, MAX_NAMED_HOSTS).map(({ host }) => host)
+  const more = failing.length > MAX_NAMED_HOSTS ? ` and ${failing.length - MAX_NAMED_HOSTS} more` : ''
+  const rest = named.length === 0 ? [] : [`it also has problems on ${named.join(', ')}${more}`]
+  return [...quoted, ...rest].join('; ')
+}
+
+/** A port that listens on all interfaces gets the name of its host. A host without replicas has closed its port. */
+function addressesOf(agents: readonly ListedAgent[]): readonly string[] {
+  const urls = agents.flatMap(({ host, listen, health }) => {
+    if (listen === undefined || health?.desired === 0) return []
+    const isWildcard = listen.host === '0.0.0.0' || listen.host === '::'
+    return `http://${formatEndpoint(isWildcard ? { ...listen, host } : listen)}`
+  })
+  return [...new Set(urls)].sort().slice(0, MAX_ADDRESSES)
 }
 
 function totalOf(agents: readonly ListedAgent[], min: number, drained: readonly string[]): ProgramHealth {
   const hosts = agents.map(({ host, health, copies }) => ({ ...(health ?? estimateHealth(copies)), host }))
   const sum = (field: Exclude<keyof ProgramHealth, 'lastFailure' | 'problem' | 'unreachable'>): number =>
     hosts.reduce((total, each) => total + (each[field] ?? 0), 0)
-  const first = (field: 'lastFailure' | 'problem'): string | undefined => {
-    const found = hosts.find(each => each[field] !== undefined)
-    return found && `on ${found.host}, ${found[field]}`
-  }
+  const failed = hosts.find(each => each.lastFailure !== undefined)
   const unreachable = hosts.find(each => each.unreachable !== undefined)?.unreachable
   const lacksHost = min > 0 && agents.every(({ host }) => drained.includes(host))
   const whyNoHost = agents.length === 0 ? 'no agent runs it' : 'all its hosts are drained'
@@ -147,8 +178,8 @@ function totalOf(agents: readonly ListedAgent[], min: number, drained: readonly 
     restarts: sum('restarts'),
     failures: sum('failures'),
     ...(hosts.some(({ cpu }) => cpu !== undefined) && { memoryBytes: sum('memoryBytes'), cpu: sum('cpu') }),
-    lastFailure: first('lastFailure'),
-    problem: lacksHost ? whyNoHost : first('problem'),
+    lastFailure: failed && `on ${failed.host}, ${failed.lastFailure}`,
+    problem: lacksHost ? whyNoHost : joinProblems(hosts),
     ...(sum('waiting') > 0 && { waiting: sum('waiting') }),
     ...(unreachable !== undefined && { unreachable }),
   }

@@ -187,7 +187,14 @@ export function statusOf(
       })
       .sort((a, b) => (a.nodeId < b.nodeId ? -1 : 1)),
     agents: agents.map(
-      ({ furtherNodes: _nodes, health: _health, onlyServes: _serves, reports: _reports, ...shown }) => shown,
+      ({
+        furtherNodes: _nodes,
+        health: _health,
+        onlyServes: _serves,
+        reports: _reports,
+        listen: _listen,
+        ...shown
+      }) => shown,
     ),
     ...(programs.length > 0 && { programs }),
     partitions: decodeOwners(cache.get(layout.partitions)?.data ?? null),

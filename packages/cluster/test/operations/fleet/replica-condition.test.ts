@@ -31,3 +31,34 @@ test('programs - no ready replica is a problem at once, but only if a replica is
   expect(programWith(0, TRIAL, UNREADY).problem).toContain('replica 1 is unready: no database')
   expect(programWith(0, TRIAL, { state: 'starting', problem: 'not yet' }).problem).toBeUndefined()
 })
+
+function programOn(hosts: number, moreOf: (host: number) => object) {
+  const agents = Array.from({ length: hosts }, (_, host) => ({
+    program: 'web',
+    host: `h${host}`,
+    copies: [],
+    ...moreOf(host),
+  }))
+  return programsOf(agents, { target: null, drained: [] }, new Map())[0]!
+}
+
+test('programs - a problem names each host that has one, up to a limit', () => {
+  const problemOn = (hosts: number) =>
+    programOn(hosts, host => ({ health: { problem: host === 1 ? undefined : 'x' } })).problem
+  expect(problemOn(2)).toBe('on h0, x')
+  expect(problemOn(6)).toBe('on h0, x; on h2, x; on h3, x; it also has problems on h4, h5')
+  expect(problemOn(100)).toMatch(/, h20 and 79 more$/)
+  expect(programOn(2, () => ({ copies: [{ ...UNREADY, place: 0 }] })).problem).toBe(
+    'on h0, replica 0 is unready: no database; on h1, replica 0 is unready: no database',
+  )
+})
+
+test.each([
+  ['127.0.0.1', ['http://127.0.0.1:80']],
+  ['::1', ['http://[::1]:80']],
+  ['0.0.0.0', ['http://h0:80', 'http://h1:80']],
+])('programs - a stable port on %s has the addresses %j', (host, addresses) => {
+  expect(
+    programOn(3, each => ({ listen: { host, port: 80 }, health: { desired: each < 2 ? 1 : 0 } })).addresses,
+  ).toEqual(addresses)
+})
