@@ -186,6 +186,12 @@ export {
   type ProblemFacts,
   type ProblemGroup,
 } from './operations/problems/problem.ts'
+export {
+  ReplicaDirectory,
+  withNumberedReplicas,
+  withReplicaNames,
+  type NamedReplica,
+} from './operations/observe/replica-directory.ts'
 export { findMixedCode, type MixedCode } from './operations/observe/mixed-code.ts'
 export { storeHealthOf, type StoreHealth, type StoreProblem } from './operations/observe/store-health.ts'
 export { TaskModuleError } from './run/task-module-error.ts'
