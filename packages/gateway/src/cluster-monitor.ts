@@ -10,6 +10,7 @@ import type { TrendRecorder } from './queues/trend-recorder.ts'
 import type { ServerMonitor } from './servers/server-monitor.ts'
 import type { Facts } from './troubles/facts.ts'
 import { findTroubles } from './troubles/find-troubles.ts'
+import { nameTroubles } from './troubles/name-troubles.ts'
 import type { Probe } from './troubles/probe.ts'
 import { probeQueues, waitingIn } from './troubles/queue-facts.ts'
 import { ServerFacts } from './troubles/server-facts.ts'
@@ -136,7 +137,8 @@ export class ClusterMonitor {
       queues: this.#queues.result,
       serviceProblems: this.serviceProblems.result,
     }
-    const troubles = findTroubles({ ...view, ...probed, unreachable, versionProblems, damage, hubs })
+    const facts = { ...view, ...probed, unreachable, versionProblems, damage, hubs }
+    const troubles = nameTroubles(findTroubles(facts), facts)
     return {
       ...view,
       nodes,

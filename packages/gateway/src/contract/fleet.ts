@@ -24,7 +24,7 @@ export const Rollout = z.object({
 })
 
 export const Copy = z.object({
-  name: z.string().describe('Its node ID. A replica that is not a node has a name that ends in its number.'),
+  name: z.string().describe('Its node ID. A replica that is not a node has an ID that ends in its number.'),
   place: z.int().describe('Its number on its host, from 0.'),
   state: z.enum(['starting', 'up', 'stopping', 'down', 'drained']),
   condition: z
@@ -46,6 +46,16 @@ export const Copy = z.object({
     .optional()
     .describe('The paths of up to eight elections that it leads.'),
   release: Release.optional().describe('Absent up to 0.7.0, and without a process.'),
+  childPids: z
+    .array(z.int())
+    .readonly()
+    .optional()
+    .describe('Up to eight further processes that have a session.'),
+  memoryBytes: z.int().optional().describe('The resident memory of all its processes. Absent up to 0.8.0.'),
+  lastCrash: z
+    .object({ atMs: z.number(), cause: z.string() })
+    .optional()
+    .describe('The latest failure of a replica with this number. Absent up to 0.8.0.'),
 })
 
 /** The agents of a cluster, and the desired state of its nodes. */

@@ -101,6 +101,7 @@ export const Program = z.object({
     'The requests of the last 20 seconds. Absent until a stable port has had one.',
   ),
   warning: z.string().optional().describe('Describes requests or tasks that mostly fail.'),
+  addresses: z.array(z.string()).readonly().optional().describe('The URLs of up to 20 stable ports.'),
 })
 export type Program = z.infer<typeof Program>
 
@@ -109,11 +110,13 @@ export const ProgramView = Program.extend({
   isPlainNodes: z
     .boolean()
     .describe('Its agents have no name and run task modules, so `nodes` has its replicas.'),
+  namedFailure: z.string().optional().describe('Like `lastFailure`, with the name of the replica.'),
   copies: z.array(
     Copy.pick({ name: true, place: true, state: true, condition: true }).extend({
       host: z.string(),
       release: z.string().optional().describe('The name of its folder, and its restart.'),
       isLeading: z.boolean().describe('Whether it leads one of your elections.'),
+      leads: Copy.shape.leads,
     }),
   ),
   events: z

@@ -47,6 +47,12 @@ export const Trouble = z
       ),
     title: z.string().describe('What is wrong, for people.'),
     detail: z.string().describe('The cause or the consequence, for people.'),
+    withNames: z
+      .object({ title: z.string(), detail: z.string() })
+      .optional()
+      .describe(
+        'The same texts with the names of replicas instead of their IDs. Absent if they mention no replica.',
+      ),
     count: z.int().min(1).describe('How many things are affected. The texts may name only the first.'),
     view: z.string().describe('The view of the dashboard that shows more.'),
     subject: z.string().optional().describe('The first affected node, job or queue.'),

@@ -194,6 +194,14 @@ export const Failover = z
   .meta({ id: 'Failover' })
 export type Failover = z.infer<typeof Failover>
 
+/** What people call a replica. */
+export const ReplicaName = z.object({
+  name: z.string().describe('Such as `shop.2 on host-1`.'),
+  shortName: z.string().describe('The name without the host.'),
+  place: Count.describe('Its number on its host, from 0.'),
+})
+export type ReplicaName = z.infer<typeof ReplicaName>
+
 /** Everything about a cluster that changes rarely. */
 export const ClusterView = z
   .object({
@@ -208,6 +216,12 @@ export const ClusterView = z
     troubles: z.array(Trouble).optional().describe('What needs attention, the most urgent first.'),
     nodes: z.array(Node),
     programs: z.array(ProgramView).optional(),
+    replicaNames: z
+      .record(z.string(), ReplicaName)
+      .optional()
+      .describe(
+        'The names of replicas by their IDs and by their `host:pid`, also of replicas that have recently exited.',
+      ),
     absentWorkers: z
       .array(Absence.extend({ host: z.string().describe('The name of the machine.'), pid: Count }))
       .optional()

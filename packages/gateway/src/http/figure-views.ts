@@ -73,6 +73,7 @@ const AGENT = only<Agent>(['agentId', 'program', 'host', 'pid', 'capacity', 'nod
     'pid',
     'port',
     'startedAtMs',
+    'memoryBytes',
   ]),
 })
 
@@ -102,6 +103,10 @@ const troubles: View = value =>
   (value as readonly Trouble[] | undefined)?.map(each => ({
     ...(trouble(each) as object),
     detail: PLAIN_TROUBLES.has(each.kind) ? each.detail : HIDDEN,
+    withNames: each.withNames && {
+      title: each.withNames.title,
+      detail: PLAIN_TROUBLES.has(each.kind) ? each.withNames.detail : HIDDEN,
+    },
   }))
 
 /** Shows that there is a problem, but not its text. */
@@ -130,11 +135,12 @@ const program = only<ProgramView>(
     'cpu',
     'traffic',
     'warning',
+    'addresses',
     'isPlainNodes',
     'copies',
     'events',
   ],
-  { lastFailure: hidden, problem: hidden },
+  { lastFailure: hidden, namedFailure: hidden, problem: hidden },
 )
 
 const clusterView: View = only<ClusterView>(
@@ -149,6 +155,7 @@ const clusterView: View = only<ClusterView>(
     'events',
     'failover',
     'absentWorkers',
+    'replicaNames',
   ],
   {
     troubles,

@@ -17,6 +17,7 @@ import type {
 } from '../contract/view.ts'
 import { JobBoard } from './job-board.ts'
 import { KnownNode } from './known-node.ts'
+import { NameBook } from './name-book.ts'
 import type { TrafficTrend } from '../contract/programs.ts'
 import { ProgramBoard } from './program-board.ts'
 
@@ -48,6 +49,7 @@ export class ClusterModel {
   #sickWorkers: ReadonlySet<string> = new Set()
   readonly #jobs = new JobBoard()
   readonly #programs = new ProgramBoard()
+  readonly #names = new NameBook()
 
   constructor(nowMs: number) {
     this.#startedAtMs = nowMs
@@ -69,6 +71,7 @@ export class ClusterModel {
     }
     this.#jobs.onRecords(status.jobs)
     this.#programs.onStatus(status, nowMs)
+    this.#names.onStatus(status)
     this.#forgetLeft(nowMs)
   }
 
@@ -235,6 +238,7 @@ export class ClusterModel {
           }),
         ),
       programs: this.#programs.views,
+      replicaNames: this.#names.names,
       mixedCode: findMixedCode(reports),
       store: storeHealthOf(reports),
       jobs: this.#jobs.views(nowMs, this.#isLed),

@@ -1,4 +1,9 @@
-import { describeRelease, replicaConditionOf, type ClusterStatus } from '@conclave/cluster'
+import {
+  describeRelease,
+  replicaConditionOf,
+  withNumberedReplicas,
+  type ClusterStatus,
+} from '@conclave/cluster'
 import type { ProgramView, TrafficTrend } from '../contract/programs.ts'
 import { TrafficHistory } from './traffic-history.ts'
 
@@ -38,6 +43,7 @@ export class ProgramBoard {
       return {
         ...program,
         isPlainNodes,
+        namedFailure: program.lastFailure && withNumberedReplicas(program.name, program.lastFailure),
         copies: copies.map(copy => ({
           name: copy.name,
           place: copy.place,
@@ -46,6 +52,7 @@ export class ProgramBoard {
           host: copy.host,
           release: copy.release && describeRelease(copy.release),
           isLeading: copy.leads !== undefined,
+          leads: copy.leads,
         })),
         events: events.slice(-MAX_EVENTS),
       }

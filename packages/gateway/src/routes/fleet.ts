@@ -4,7 +4,7 @@ import { DeathDeclaration } from '../contract/absence.ts'
 import { Fleet, FleetTarget } from '../contract/fleet.ts'
 import { route, type Route } from '../http/route.ts'
 
-const Name = z.object({ name: z.string().min(1).describe('A node ID, replica name or host name.') })
+const Name = z.object({ name: z.string().min(1).describe('A node ID, replica ID or host name.') })
 
 /** Operations that scale the cluster, drain nodes, and give up absent workers. */
 export function fleetRoutes(cluster: Cluster): readonly Route[] {

@@ -9,7 +9,7 @@ import type { ClusterView } from '../contract/view.ts'
 /** Everything that the gateway knows about a cluster and its servers. */
 export interface Facts extends Pick<
   ClusterView,
-  'nodes' | 'jobs' | 'mixedCode' | 'store' | 'hubs' | 'programs'
+  'nodes' | 'jobs' | 'mixedCode' | 'store' | 'hubs' | 'programs' | 'replicaNames'
 > {
   /** The gateway's own connection to the servers. */
   readonly connection: ConnectionState
