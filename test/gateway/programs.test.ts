@@ -131,7 +131,7 @@ test(
     writeFileSync(broken, '')
     await page.getByRole('heading', { name: 'web is failing' }).waitFor()
     for (const place of [0, 1]) await web.getByText(`${place} unready`).waitFor()
-    await web.getByText(/Replica 1 on .* is unready: .*check/).waitFor()
+    await web.getByText(/web.1 on .* is unready: .*check/).waitFor()
     await page
       .getByRole('cell', { name: /^unready: .*check/ })
       .first()

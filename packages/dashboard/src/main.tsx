@@ -12,6 +12,7 @@ import { Lessons } from './lessons/lessons.tsx'
 import { AccessContext } from './live/access.ts'
 import { outageOf } from './live/cluster-state.ts'
 import { LiveCluster, type LiveState } from './live/live-cluster.ts'
+import { NamesContext, namesOf } from './live/names.ts'
 import { useRead } from './live/use-read.ts'
 import { Connecting } from './overview/no-cluster.tsx'
 import { Overview } from './overview/overview.tsx'
@@ -137,24 +138,26 @@ function App({ cluster }: { readonly cluster: LiveCluster }): JSX.Element {
           </div>
         </header>
         <main id="main" tabIndex={-1}>
-          <ParametersContext.Provider value={address.parameters}>
-            {view !== 'overview' && outage !== undefined && <Troubles troubles={[outage]} />}
-            {view === 'overview' && <Overview state={state} selected={selected} />}
-            {view === 'jobs' && <Jobs state={state} selected={selected} />}
-            {view === 'queues' && <QueuesOrTask state={state} address={address} />}
-            {view === 'znodes' && (
-              <DataView name="Znodes">
-                <Znodes selected={`/${selected}`} />
-              </DataView>
-            )}
-            {view === 'services' && (
-              <DataView name="Services & locks">
-                <ServicesAndLocks />
-              </DataView>
-            )}
-            {view === 'servers' && <Servers />}
-            {view === 'lessons' && <Lessons state={state} selected={selected} />}
-          </ParametersContext.Provider>
+          <NamesContext.Provider value={namesOf(state.view)}>
+            <ParametersContext.Provider value={address.parameters}>
+              {view !== 'overview' && outage !== undefined && <Troubles troubles={[outage]} />}
+              {view === 'overview' && <Overview state={state} selected={selected} />}
+              {view === 'jobs' && <Jobs state={state} selected={selected} />}
+              {view === 'queues' && <QueuesOrTask state={state} address={address} />}
+              {view === 'znodes' && (
+                <DataView name="Znodes">
+                  <Znodes selected={`/${selected}`} />
+                </DataView>
+              )}
+              {view === 'services' && (
+                <DataView name="Services & locks">
+                  <ServicesAndLocks />
+                </DataView>
+              )}
+              {view === 'servers' && <Servers />}
+              {view === 'lessons' && <Lessons state={state} selected={selected} />}
+            </ParametersContext.Provider>
+          </NamesContext.Provider>
         </main>
         {dialog === 'find' && (
           <Finder destinations={destinationsOf(state)} onClose={() => setDialog(without('find'))} />
@@ -210,7 +213,12 @@ function destinationsOf({ view }: LiveState): readonly Destination[] {
       ({ id, task }) => ({ name: task, kind: 'job', href: addressOf('jobs', id) }) as const,
     ),
     ...(view?.nodes ?? []).map(
-      ({ id }) => ({ name: id, kind: 'node', href: addressOf('overview', id) }) as const,
+      ({ id }) =>
+        ({
+          name: namesOf(view).find(id) === undefined ? id : `${namesOf(view).full(id)} (${id})`,
+          kind: 'node',
+          href: addressOf('overview', id),
+        }) as const,
     ),
   ]
 }

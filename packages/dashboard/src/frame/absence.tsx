@@ -1,6 +1,7 @@
 import type { Node } from '@conclave/gateway'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
+import { useNames } from '../live/names.ts'
 import { url } from '../live/url.ts'
 import { useAction } from '../live/use-action.ts'
 import { refreshQueues } from '../live/use-leader-read.ts'
@@ -20,10 +21,11 @@ export function moveOf({ movesAtMs }: AbsenceProps['absence']): string {
 /** Names an absent worker, since when it is absent, and when its work moves. */
 export function AbsenceText({ absence }: AbsenceProps): JSX.Element {
   const nodeId = absence.workerId
+  const names = useNames()
   return (
     <span class="absence">
       <a class="link" href={addressOf('overview', nodeId)}>
-        {nodeId}
+        {names.full(nodeId)}
       </a>{' '}
       has been absent since {shortTime(absence.sinceMs)}, and{' '}
       {absence.movesAtMs === undefined ? 'its work, if any,' : 'its work'} moves {moveOf(absence)}
@@ -36,6 +38,7 @@ export function DeclareDead({ absence: { workerId } }: AbsenceProps): JSX.Elemen
   // The id binds the question to one worker, even if the page meanwhile shows another worker here.
   const [askedFor, setAskedFor] = useState<string>()
   const { isBusy, failure, act } = useAction()
+  const names = useNames()
   const onClose = (): void => setAskedFor(undefined)
   const onDone = (): void => {
     onClose()
@@ -48,7 +51,7 @@ export function DeclareDead({ absence: { workerId } }: AbsenceProps): JSX.Elemen
       </button>
       {askedFor === workerId && (
         <FormDialog
-          title={`Declare ${workerId} dead`}
+          title={`Declare ${names.full(workerId)} dead`}
           verb="Its process has ended"
           isFinal
           isDisabled={isBusy}

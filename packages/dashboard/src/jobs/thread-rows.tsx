@@ -1,6 +1,7 @@
 import type { NodeTasks, RecentTask } from '@conclave/gateway'
 import type { JSX } from 'preact'
 import { duration, number } from '../frame/format.ts'
+import { useNames } from '../live/names.ts'
 import { useRead } from '../live/use-read.ts'
 import { MAX_ROWS, rowsOf, type TaskRows } from './task-rows.ts'
 
@@ -9,6 +10,7 @@ const ROW = 3
 
 /** One row for each slot, and one bar for each task of the last two seconds. Slower tasks are darker. */
 export function ThreadRows(): JSX.Element | null {
+  const names = useNames()
   const { result: nodes } = useRead<readonly NodeTasks[]>('/recent-tasks', { everyMs: 1_000 })
   if (nodes === undefined || nodes.length === 0) return null
   const times = nodes.flatMap(({ tasks }) => tasks.map(({ runMs }) => runMs)).toSorted((a, b) => a - b)
@@ -27,7 +29,7 @@ export function ThreadRows(): JSX.Element | null {
         .map(node => ({ ...node, ...rowsOf(node) }))
         .map(({ nodeId, rows, bars, endedTasks }) => (
           <div key={nodeId} class="threads">
-            <span class="mono">{nodeId}</span>
+            <span class="mono">{names.short(nodeId)}</span>
             <svg
               class="weave"
               viewBox={`0 0 ${SPAN_MS} ${rows * ROW}`}

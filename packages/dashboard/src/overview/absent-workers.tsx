@@ -2,6 +2,7 @@ import type { ClusterView } from '@conclave/gateway'
 import type { JSX } from 'preact'
 import { DeclareDead, moveOf } from '../frame/absence.tsx'
 import { shortTime } from '../frame/format.ts'
+import { useNames } from '../live/names.ts'
 
 /** The workers from which the leader does not hear. The picture lacks those that have never reported to this gateway. */
 export function AbsentWorkers({
@@ -9,6 +10,7 @@ export function AbsentWorkers({
 }: {
   readonly view: ClusterView
 }): JSX.Element | null {
+  const names = useNames()
   if (absentWorkers.length === 0) return null
   return (
     <section class="absent-workers" aria-labelledby="h-absent">
@@ -28,7 +30,7 @@ export function AbsentWorkers({
         <tbody>
           {absentWorkers.map(absence => (
             <tr key={absence.workerId}>
-              <td class="text mono">{absence.workerId}</td>
+              <td class="text mono">{names.full(absence.workerId)}</td>
               <td class="text wide">
                 {absence.pid} on {absence.host}
               </td>

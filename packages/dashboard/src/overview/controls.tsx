@@ -1,6 +1,7 @@
 import type { ClusterView, Node } from '@conclave/gateway'
 import type { JSX } from 'preact'
 import { useConfirmation } from '../frame/use-confirmation.tsx'
+import { electionName } from '../live/names.ts'
 import { url } from '../live/url.ts'
 import { useAction } from '../live/use-action.ts'
 import { beforeStoppingReplica, type ReplicaVerb } from './stop-questions.ts'
@@ -17,7 +18,11 @@ export function Controls({ view }: { readonly view: ClusterView }): JSX.Element 
   const isUp = ({ state }: Node): boolean => state === 'up'
   const leader = view.nodes.find(node => node.role === 'leader' && isUp(node))
   const worker = view.nodes.findLast(node => node.role === 'worker' && isUp(node))
-  const button = (name: string, node: Node | undefined, verb: ReplicaVerb): JSX.Element => (
+  const serviceLeader = view.programs
+    ?.flatMap(({ copies }) => copies)
+    .find(({ leads }) => leads !== undefined)
+  const hasElections = (view.elections?.length ?? 0) > 0
+  const button = (name: string, node: Pick<Node, 'id'> | undefined, verb: ReplicaVerb): JSX.Element => (
     <button
       class={verb === 'Kill' ? 'btn kill' : 'btn'}
       disabled={isBusy || node === undefined}
@@ -33,9 +38,15 @@ export function Controls({ view }: { readonly view: ClusterView }): JSX.Element 
   return (
     <div class="btns" role="group" aria-label="Break the cluster on purpose">
       <span class={failure === undefined ? 'note invitation' : 'note'}>{failure ?? 'Try to break it:'}</span>
+      {serviceLeader !== undefined &&
+        button(
+          `Kill the leader of ${electionName(serviceLeader.leads![0]!)}`,
+          { id: serviceLeader.name },
+          'Kill',
+        )}
       {/* A hub leads, and no agent runs it. */}
       {view.hubs === undefined
-        ? button('Kill the leader', leader, 'Kill')
+        ? button(hasElections ? 'Kill the queue leader' : 'Kill the leader', leader, 'Kill')
         : button('Kill a worker', worker, 'Kill')}
       {offers(view, 'freeze') && button('Freeze a worker', worker, 'Freeze')}
       {offers(view, 'isolate') && button('Isolate a worker', worker, 'Isolate')}

@@ -3,6 +3,7 @@ import type { JSX } from 'preact'
 import { Failure } from '../frame/failure.tsx'
 import { number } from '../frame/format.ts'
 import { useConfirmation } from '../frame/use-confirmation.tsx'
+import { namesOf } from '../live/names.ts'
 import { url } from '../live/url.ts'
 import { useAction } from '../live/use-action.ts'
 import { beforeStoppingReplica, type ReplicaVerb } from './stop-questions.ts'
@@ -17,6 +18,7 @@ interface CopiesProps {
 export function Copies({ fleet, view, onWritten }: CopiesProps): JSX.Element {
   const { isBusy, failure, act } = useAction()
   const { ask, dialog } = useConfirmation()
+  const names = namesOf(view)
   const rows = fleet.agents.flatMap(({ host, runsService, copies = [] }) =>
     runsService === true ? copies.map(copy => ({ ...copy, host })) : [],
   )
@@ -24,7 +26,7 @@ export function Copies({ fleet, view, onWritten }: CopiesProps): JSX.Element {
     <button
       class="btn small"
       disabled={isBusy}
-      aria-label={`${verb} ${name}`}
+      aria-label={`${verb} ${names.full(name)}`}
       onClick={() => ask(beforeStoppingReplica(verb, name, view), action)}
     >
       {verb}
@@ -43,7 +45,6 @@ export function Copies({ fleet, view, onWritten }: CopiesProps): JSX.Element {
         <thead>
           <tr>
             <th>Replica</th>
-            <th>Host</th>
             <th>State</th>
             <th class="right">Port</th>
             <th class="right">Restarts</th>
@@ -53,8 +54,7 @@ export function Copies({ fleet, view, onWritten }: CopiesProps): JSX.Element {
         <tbody>
           {rows.map(({ name, host, state, condition = state, problem, pid, port, restarts }) => (
             <tr key={`${name} ${pid}`}>
-              <td class="mono">{name}</td>
-              <td>{host}</td>
+              <td title={name}>{names.find(name)?.name ?? `${name} on ${host}`}</td>
               <td>{problem === undefined ? condition : `${condition}: ${problem}`}</td>
               <td class="right mono">{port}</td>
               <td class="right">{number(restarts)}</td>

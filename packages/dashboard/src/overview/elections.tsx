@@ -1,6 +1,7 @@
 import type { ClusterView, Election } from '@conclave/gateway'
 import type { JSX } from 'preact'
 import { duration, number, shortTime } from '../frame/format.ts'
+import { candidateName, electionName, useNames } from '../live/names.ts'
 
 /** The elections among the user's programs. */
 export function Elections({ view: { elections = [] } }: { readonly view: ClusterView }): JSX.Element | null {
@@ -33,25 +34,16 @@ export function Elections({ view: { elections = [] } }: { readonly view: Cluster
 }
 
 function Row({ path, leader, sinceMs, next, candidates, terms }: Election): JSX.Element {
+  const names = useNames()
   const tookOverInMs = terms.at(-1)?.tookOverInMs ?? null
   return (
     <tr>
       <td class="text mono">{electionName(path)}</td>
-      <td class="text">{leader === null ? <b>no leader</b> : candidateName(leader)}</td>
+      <td class="text">{leader === null ? <b>no leader</b> : candidateName(leader, names)}</td>
       <td>{sinceMs === null ? '–' : shortTime(sinceMs)}</td>
-      <td class="text wide">{next === null ? '–' : candidateName(next)}</td>
+      <td class="text wide">{next === null ? '–' : candidateName(next, names)}</td>
       <td class="wide right">{number(candidates)}</td>
       <td class="wide right">{tookOverInMs === null ? '–' : duration(tookOverInMs)}</td>
     </tr>
   )
-}
-
-/** The name that a program passes to `cluster.election`. */
-export function electionName(path: string): string {
-  return path.replace(/^\/elections\//, '')
-}
-
-/** A token with the scope `figures` gets no id. */
-function candidateName({ id, session, host, pid }: NonNullable<Election['leader']>): string {
-  return host === undefined ? (id ?? session) : `${host}:${pid}`
 }

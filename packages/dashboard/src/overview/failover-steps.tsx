@@ -1,7 +1,7 @@
 import type { ClusterView, Failover } from '@conclave/gateway'
 import type { JSX } from 'preact'
 import { ago, count, duration } from '../frame/format.ts'
-import { electionName } from './elections.tsx'
+import { electionName, namesOf, type Names } from '../live/names.ts'
 
 interface Story {
   readonly title: string
@@ -37,42 +37,56 @@ export function FailoverSteps({ view }: { readonly view: ClusterView }): JSX.Ele
   )
 }
 
-function ofNodes({ failover }: ClusterView): Story[] {
+function ofNodes(view: ClusterView): Story[] {
+  const { failover } = view
   if (failover === null) return []
-  const steps = failover.steps.map(step => ({ ...step, text: describe(step, failover) }))
+  const steps = failover.steps.map(step => ({ ...step, text: describe(step, failover, namesOf(view)) }))
   return [
     { title: failover.wasLeader ? 'Last failover' : 'Last replaced worker', atMs: failover.atMs, steps },
   ]
 }
 
-function ofElections({ elections = [] }: ClusterView): Story[] {
+function ofElections(view: ClusterView): Story[] {
+  const { elections = [] } = view
+  const { full } = namesOf(view)
   return elections.flatMap(({ path, terms }) => {
     const [old, next] = terms.slice(-2)
     if (next === undefined) return []
     // A token with the scope `figures` gets no ids.
     const steps = [
-      { kind: 'left', afterMs: 0, text: `${old?.id ?? 'the leader'} no longer leads ${electionName(path)}` },
+      {
+        kind: 'left',
+        afterMs: 0,
+        text: `${full(old?.id ?? 'the leader')} no longer leads ${electionName(path)}`,
+      },
       {
         kind: 'tookOver',
         afterMs: next.tookOverInMs ?? 0,
-        text: `${next.id ?? 'the next candidate'} takes over`,
+        text: `${full(next.id ?? 'the next candidate')} takes over`,
       },
     ]
     return { title: 'Last failover', atMs: next.fromMs, steps }
   })
 }
 
-function describe({ kind, nodeId, tasks = 0 }: Failover['steps'][number], { steps }: Failover): string {
+function describe(
+  { kind, nodeId, tasks = 0 }: Failover['steps'][number],
+  { steps }: Failover,
+  names: Names,
+): string {
+  const name = names.full(nodeId)
   switch (kind) {
     case 'died':
-      return `${nodeId} has died`
+      return `${name} has died`
     case 'sessionClosed':
       return 'its session is closed'
     case 'tookOver':
-      return `${nodeId} takes over`
+      return `${name} takes over the queues`
     case 'tasksContinue':
       return `${count(tasks, 'running task')} ${tasks === 1 ? 'continues' : 'continue'}`
     case 'replaced':
-      return `${nodeId} replaces ${steps[0]!.nodeId}`
+      return name === names.full(steps[0]!.nodeId)
+        ? `${name} runs again`
+        : `${name} replaces ${names.full(steps[0]!.nodeId)}`
   }
 }

@@ -4,6 +4,7 @@ import { useState } from 'preact/hooks'
 import { Failure } from '../frame/failure.tsx'
 import { count, number } from '../frame/format.ts'
 import { useConfirmation } from '../frame/use-confirmation.tsx'
+import { namesOf, useNames } from '../live/names.ts'
 import { url } from '../live/url.ts'
 import { useAction } from '../live/use-action.ts'
 import { useRead } from '../live/use-read.ts'
@@ -152,14 +153,15 @@ interface DrainedProps {
 }
 
 function Drained({ name, isEmpty, onWritten }: DrainedProps): JSX.Element {
+  const label = useNames().full(name)
   const { isBusy, failure, act } = useAction()
   return (
     <p class="drained">
-      <b>{name}</b> gets no work{isEmpty ? '.' : ', and finishes its tasks.'}{' '}
+      <b>{label}</b> gets no work{isEmpty ? '.' : ', and finishes its tasks.'}{' '}
       <button
         class="btn small writes"
         disabled={isBusy}
-        aria-label={`Let ${name} work again`}
+        aria-label={`Let ${label} work again`}
         onClick={() => act('DELETE', url`/fleet/drained/${name}`, { onDone: onWritten })}
       >
         Let it work again
@@ -193,7 +195,10 @@ function Partitions({ partitions, view }: PartitionsProps): JSX.Element {
         <tbody>
           {owners.map(([nodeId, owned]) => (
             <tr key={nodeId}>
-              <td class="mono">{view.nodes.some(({ id }) => id === nodeId) ? nodeId : `${nodeId} (gone)`}</td>
+              <td class="mono">
+                {namesOf(view).full(nodeId)}
+                {!view.nodes.some(({ id }) => id === nodeId) && ' (gone)'}
+              </td>
               <td>{owned.map(({ partition }) => partition).join(', ')}</td>
             </tr>
           ))}

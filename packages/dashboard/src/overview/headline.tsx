@@ -3,8 +3,10 @@ import type { JSX } from 'preact'
 import { addressOf } from '../frame/address.ts'
 import { count, duration, number } from '../frame/format.ts'
 import { inOffice, outageOf } from '../live/cluster-state.ts'
+import { namesOf } from '../live/names.ts'
 import { alarmOf } from './program-headline.ts'
 import { ownPrograms } from './programs.tsx'
+import { readinessOf, serviceHeadlineOf } from './service-headline.ts'
 
 export interface HeadlineProps {
   readonly view: ClusterView
@@ -24,7 +26,7 @@ export function Headline({ view, figures, isLost }: HeadlineProps): JSX.Element 
 }
 
 interface Sentences {
-  readonly title: string
+  readonly title: JSX.Element | string
   readonly more: JSX.Element | string
 }
 
@@ -44,39 +46,69 @@ function describe(view: ClusterView, figures: Figures | undefined): Sentences {
     const counted = programs.length > 0 ? programs : (view.programs ?? [])
     return { title: alarm, more: counted.length > 0 ? readinessOf(counted) : '' }
   }
-  if (nodes.length === 0) {
-    const hasQueues = (figures?.queues?.count ?? 0) > 0
+  const service = serviceHeadlineOf(view)
+  if (service !== undefined) {
+    const { title, address, more } = service
     return {
-      title: `The agents keep ${count(programs.filter(({ ready }) => ready > 0).length, 'program')} alive`,
-      more: `${readinessOf(programs)}${hasQueues ? ' No worker runs, so tasks wait.' : ''}`,
+      title:
+        address === undefined ? (
+          title
+        ) : (
+          <>
+            {title} at <a href={address}>{address}</a>
+          </>
+        ),
+      more: (
+        <>
+          {more}{' '}
+          <span class="work">
+            {workOf(view, figures)} <Jobs view={view} />
+          </span>
+        </>
+      ),
     }
   }
-  const leader = inOffice(nodes)
-  if (leader === undefined) return { title: 'The cluster waits for a leader', more: <Jobs view={view} /> }
-  const workers = nodes.filter(
-    ({ id, state, absence }) => id !== leader.id && state === 'up' && absence === undefined,
-  )
-  const hosts = new Set(nodes.filter(({ state }) => state !== 'dead').map(({ host }) => host)).size
-  const verb = leader.isStandIn === true ? 'stands in, and leads' : 'leads'
   return {
-    title:
-      workers.length === 0 && (leader.queues?.length ?? 0) > 0
-        ? `${leader.id} leads and works alone`
-        : `${leader.id} ${verb} ${count(workers.length, 'worker')} on ${count(hosts, 'host')}`,
-    more: (
-      <>
-        {queuesOf(view, figures)} <Jobs view={view} />{' '}
-        {newsOf(view) ??
-          (programs.length > 0 ? readinessOf(programs) : troubles.length === 0 && 'All nodes are healthy.')}
-      </>
-    ),
+    title: leaderOf(view) ?? 'The cluster waits for a leader',
+    more:
+      inOffice(nodes) === undefined ? (
+        <Jobs view={view} />
+      ) : (
+        <>
+          {queuesOf(view, figures)} <Jobs view={view} />{' '}
+          {newsOf(view) ?? (troubles.length === 0 && 'All nodes are healthy.')}
+        </>
+      ),
   }
 }
 
-function readinessOf(programs: Readonly<NonNullable<ClusterView['programs']>>): string {
-  const sum = (field: 'ready' | 'desired'): string =>
-    number(programs.reduce((total, each) => total + each[field], 0))
-  return `Replicas ready: ${sum('ready')} of ${sum('desired')}.`
+/** Describes the cluster's own leader. A leader that serves queues is one of the workers, as in `status`. */
+function leaderOf(view: ClusterView, duty: string = ''): string | undefined {
+  const { nodes } = view
+  const leader = inOffice(nodes)
+  if (leader === undefined) return undefined
+  const name = namesOf(view).full(leader.id)
+  const works = (leader.queues?.length ?? 0) > 0
+  const others = nodes.filter(
+    ({ id, state, absence }) => id !== leader.id && state === 'up' && absence === undefined,
+  ).length
+  const hosts = new Set(nodes.filter(({ state }) => state !== 'dead').map(({ host }) => host)).size
+  const verb = leader.isStandIn === true ? 'stands in, and leads' : 'leads'
+  const workers = count(others + (works ? 1 : 0), 'worker')
+  if (duty !== '') return `${name} ${verb} ${duty}, with ${workers}`
+  return others === 0 && works
+    ? `${name} leads and works alone`
+    : `${name} ${verb} ${workers} on ${count(hosts, 'host')}`
+}
+
+/** What follows the sentences about a service. A service without tasks needs no word about them. */
+function workOf(view: ClusterView, figures: Figures | undefined): string {
+  const hasQueues = (figures?.queues?.count ?? 0) > 0
+  if (view.nodes.length === 0) return hasQueues ? 'No worker runs, so tasks wait.' : ''
+  const leader = leaderOf(view, 'the queues')
+  if (leader === undefined) return 'The queues wait for a leader.'
+  if (!hasQueues && view.jobs.length === 0 && view.nodes.length === 1) return ''
+  return `${leader}. ${hasQueues ? queuesOf(view, figures) : ''}`
 }
 
 /** Events that are no trouble: nodes that leave, and a failover of the last minute. */
@@ -115,12 +147,15 @@ function Jobs({ view }: { readonly view: ClusterView }): JSX.Element | null {
   )
 }
 
-function describeLast({ nodes, atMs }: ClusterView): Sentences {
+function describeLast(view: ClusterView): Sentences {
+  const { nodes, atMs } = view
   const leader = nodes.find(({ role }) => role === 'leader')
   const time = new Date(atMs).toLocaleTimeString('en-GB')
   return {
     title:
-      leader === undefined ? 'There was no leader' : `${leader.id} led ${count(nodes.length - 1, 'worker')}`,
+      leader === undefined
+        ? 'There was no leader'
+        : `${namesOf(view).full(leader.id)} led ${count(nodes.length - 1, 'worker')}`,
     more: `Last update: ${time}. The cluster keeps running without the dashboard.`,
   }
 }

@@ -4,6 +4,7 @@ import { useLayoutEffect, useRef } from 'preact/hooks'
 import { AbsenceText, DeclareDead } from '../frame/absence.tsx'
 import { count, duration, number, ordinal } from '../frame/format.ts'
 import { useConfirmation } from '../frame/use-confirmation.tsx'
+import { namesOf } from '../live/names.ts'
 import { url } from '../live/url.ts'
 import { useAction } from '../live/use-action.ts'
 import { offers } from './controls.tsx'
@@ -36,11 +37,15 @@ export function NodeCard({ nodeId, view, figures, onClose }: NodeCardProps): JSX
   const { ask, dialog } = useConfirmation()
   const node = view.nodes.find(({ id }) => id === nodeId)
   if (node === undefined) return null
+  const names = namesOf(view)
+  const replica = names.find(nodeId)
   const own = figures?.nodes[nodeId]
   const isLeader = node.role === 'leader'
   const before = view.nodes.find(({ place }) => place !== null && place + 1 === node.place)
   const facts: [string, string][] = [
-    isLeader ? ['Fencing token', hex(node.fencingToken)] : ['Watches', before?.id ?? 'nobody'],
+    isLeader
+      ? ['Fencing token', hex(node.fencingToken)]
+      : ['Watches', before === undefined ? 'nobody' : names.full(before.id)],
     ['Code', node.codeVersion ?? '–'],
     [
       'Slots',
@@ -57,9 +62,10 @@ export function NodeCard({ nodeId, view, figures, onClose }: NodeCardProps): JSX
     ['Processor', own === undefined ? '–' : `${Math.round(own.cpu * 100)} % of a core`],
     ['Uptime', node.startedAtMs === null ? '–' : duration(view.atMs - node.startedAtMs)],
     ['Process', String(node.pid)],
+    ['ID', nodeId],
   ]
   const role = isLeader
-    ? 'leader'
+    ? 'leads the queues'
     : node.absence !== undefined
       ? 'absent'
       : node.place === null
@@ -70,13 +76,14 @@ export function NodeCard({ nodeId, view, figures, onClose }: NodeCardProps): JSX
       ref={card}
       class="card"
       role="dialog"
-      aria-label={nodeId}
+      aria-label={names.full(nodeId)}
       tabIndex={-1}
       onKeyDown={({ key }) => key === 'Escape' && dialog === null && onClose()}
     >
-      <h2>{nodeId}</h2>
+      <h2>{names.full(nodeId)}</h2>
       <p class="note">
-        {role}, on {node.host}
+        {role}
+        {replica === undefined && `, on ${node.host}`}
       </p>
       <dl class="facts">
         {facts.map(([name, value]) => (

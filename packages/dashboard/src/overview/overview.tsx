@@ -1,6 +1,7 @@
 import type { JSX } from 'preact'
 import { addressOf } from '../frame/address.ts'
 import type { LiveState } from '../live/live-cluster.ts'
+import { namesOf } from '../live/names.ts'
 import { hasWatches } from '../picture/layout.ts'
 import { Picture } from '../picture/picture.tsx'
 import { WorkersByNode } from '../queues/workers.tsx'
@@ -15,8 +16,9 @@ import { Connecting, Sentence } from './no-cluster.tsx'
 import { NodeCard } from './node-card.tsx'
 import { Numbers } from './numbers.tsx'
 import { alarmOf } from './program-headline.ts'
-import { ownPrograms, Programs } from './programs.tsx'
+import { Programs } from './programs.tsx'
 import { QueueTable } from './queue-table.tsx'
+import { serviceHeadlineOf } from './service-headline.ts'
 import { Stopwatch, useStopwatch } from './stopwatch.tsx'
 import { Store } from './store.tsx'
 import { Timeline } from './timeline.tsx'
@@ -36,10 +38,11 @@ export function Overview({ state, selected }: OverviewProps): JSX.Element {
   // Without the gateway, nobody knows whether a trouble lasts.
   const troubles = connection === 'live' ? (view.troubles ?? []) : []
   const absent = connection === 'live' && <AbsentWorkers view={view} />
-  const hasPrograms = ownPrograms(view).length > 0
+  const hasService = serviceHeadlineOf(view) !== undefined
+  const names = namesOf(view)
   const hasAlarm = alarmOf({ troubles }) !== undefined
   const headline = <Headline view={view} figures={figures} isLost={connection === 'lost'} />
-  if (view.nodes.length === 0 && (hasPrograms || hasAlarm)) {
+  if (view.nodes.length === 0 && (hasService || hasAlarm)) {
     return (
       <>
         <div class="head">{headline}</div>
@@ -120,6 +123,12 @@ export function Overview({ state, selected }: OverviewProps): JSX.Element {
       <Programs view={view} />
       <QueueTable figures={figures} hasNodes />
       <Elections view={view} />
+      {hasService && (
+        <div class="section-head">
+          <h2>Queue workers</h2>
+          <span class="note">their leader distributes the tasks of queues and jobs</span>
+        </div>
+      )}
       <figure class={withoutLeaderMs === undefined ? '' : 'leaderless'}>
         {withoutLeaderMs !== undefined && <Stopwatch ms={withoutLeaderMs} nodes={view.nodes.length} />}
         <Picture view={view} figures={figures} onOpen={id => (location.hash = addressOf('overview', id))} />
@@ -132,7 +141,7 @@ export function Overview({ state, selected }: OverviewProps): JSX.Element {
               {leader?.role === 'leader' &&
                 leader.state !== 'dead' &&
                 next !== undefined &&
-                `If ${leader.id} dies, ${next.id} takes over.`}
+                `If ${names.full(leader.id)} dies, ${names.full(next.id)} takes over${hasService ? ' the queues' : ''}.`}
             </span>
           </figcaption>
         )}

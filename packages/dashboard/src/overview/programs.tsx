@@ -4,6 +4,7 @@ import { useState } from 'preact/hooks'
 import { Failure } from '../frame/failure.tsx'
 import { binaryBytes, count, number, timeOfDay } from '../frame/format.ts'
 import { useConfirmation } from '../frame/use-confirmation.tsx'
+import { electionName, useNames } from '../live/names.ts'
 import { url } from '../live/url.ts'
 import { useAction } from '../live/use-action.ts'
 import { RestartDialog } from './restart-dialog.tsx'
@@ -36,7 +37,9 @@ export function Programs({ view }: { readonly view: ClusterView }): JSX.Element 
 }
 
 function ProgramPicture(program: Program): JSX.Element {
-  const { name, target, ready, desired, restarts, memoryBytes, cpu = 0, copies, lastFailure } = program
+  const { name, target, ready, desired, restarts, memoryBytes, cpu = 0, copies } = program
+  const lastFailure = program.namedFailure ?? program.lastFailure
+  const names = useNames()
   const { rollout, bake, traffic, releases = [], isStopped = false } = program
   const { isBusy, failure, act } = useAction()
   const toggle = useAction()
@@ -53,6 +56,7 @@ function ProgramPicture(program: Program): JSX.Element {
       <div class="section-head">
         <h2>{name ?? 'Your program'}</h2>
         <span class="note">
+          {program.addresses !== undefined && `${program.addresses.slice(0, 3).join(', ')}, `}
           {isStopped ? 'stopped' : `${number(ready)} of ${number(desired)} ready`},{' '}
           {count(restarts, 'restart')}
           {memoryBytes !== undefined && `, ${binaryBytes(memoryBytes)}, ${Math.round(100 * cpu)} % CPU`}
@@ -69,7 +73,9 @@ function ProgramPicture(program: Program): JSX.Element {
                   data-state={labelsOf(copy)[0]}
                   title={[copy.name, copy.release].filter(Boolean).join(', ')}
                 >
-                  <span>{copy.place}</span> {labelsOf(copy).join(', ')}
+                  <span aria-hidden="true">{copy.place}</span>
+                  <b>{names.short(copy.name)}</b> {labelsOf(copy).join(', ')}
+                  {copy.leads !== undefined && ` ${copy.leads.map(electionName).join(', ')}`}
                   {(releases.length > 1 || rollout !== undefined) &&
                     copy.release !== undefined &&
                     `, ${copy.release}`}
@@ -107,7 +113,8 @@ function ProgramPicture(program: Program): JSX.Element {
         ({ host, place, condition, problem }, index) =>
           condition === 'unready' && (
             <p key={index} class="note">
-              Replica {place} on {host} is unready: {problem}
+              {names.full(copies.find(copy => copy.host === host && copy.place === place)?.name ?? host)} is
+              unready: {problem}
             </p>
           ),
       )}

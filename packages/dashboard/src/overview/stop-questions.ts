@@ -3,6 +3,7 @@
 import type { ClusterView, Fleet } from '@conclave/gateway'
 import { count, number } from '../frame/format.ts'
 import type { Question } from '../frame/use-confirmation.tsx'
+import { namesOf } from '../live/names.ts'
 
 type Program = NonNullable<ClusterView['programs']>[number]
 
@@ -50,15 +51,15 @@ export type ReplicaVerb = keyof typeof FATES
 export function beforeStoppingReplica(
   verb: ReplicaVerb,
   name: string,
-  { programs = [] }: Pick<ClusterView, 'programs'>,
+  view: Pick<ClusterView, 'programs' | 'replicaNames'>,
 ): Question | undefined {
-  const program = programs.find(({ copies }) => copies.some(copy => copy.name === name))
+  const program = view.programs?.find(({ copies }) => copies.some(copy => copy.name === name))
   if (program === undefined) return undefined
   const { host } = program.copies.find(copy => copy.name === name)!
   const others = program.copies.filter(copy => copy.name !== name && copy.condition === 'up').length
   const of = nameInSentence(program.name)
   return {
-    title: `${verb} ${name}?`,
+    title: `${verb} ${namesOf(view).full(name)}?`,
     verb: `${verb} the replica`,
     consequences: [
       `This replica of ${of} on ${host} ${FATES[verb]}.`,

@@ -2,7 +2,7 @@ import type { ClusterView, Election, TimelineEvent } from '@conclave/gateway'
 import type { JSX } from 'preact'
 import { duration } from '../frame/format.ts'
 import { useSize } from '../frame/use-size.ts'
-import { electionName } from './elections.tsx'
+import { electionName, useNames, type Names } from '../live/names.ts'
 import { ownPrograms, programName } from './programs.tsx'
 
 const SPAN_MS = 600_000
@@ -100,7 +100,7 @@ function leaderRows({ terms, elections = [] }: ClusterView): { name: string; ter
     .filter(each => latest.includes(each))
     .map(each => ({ ...each, name: electionName(each.path) }))
   if (rows.length === 0) return [{ name: 'leader', terms: own }]
-  return own.length === 0 ? rows : [...rows, { name: 'cluster leader', terms: own }]
+  return own.length === 0 ? rows : [...rows, { name: 'queue leader', terms: own }]
 }
 
 function shortened(name: string): string {
@@ -118,7 +118,7 @@ function TermBar({
 }): JSX.Element {
   const now = toMs === null ? ' now' : ''
   // A token with the scope `figures` gets no id.
-  const name = id ?? ''
+  const name = useNames().full(id ?? '')
   const nameWidth = name.length * 7.3
   return (
     <g>
@@ -154,6 +154,7 @@ function Lane({
   readonly width: number
   readonly marks: readonly Mark[]
 }): JSX.Element {
+  const names = useNames()
   return (
     <g>
       <text x="0" y={y + 4}>
@@ -163,7 +164,7 @@ function Lane({
       {marks.map(({ event, at }) => (
         <Symbol key={`${event.nodeId} ${event.kind} ${event.atMs}`} kind={event.kind} x={at} y={y} />
       ))}
-      {labels(marks, width).map(({ text, x, anchor }) => (
+      {labels(marks, width, names).map(({ text, x, anchor }) => (
         <text key={x} class="said" x={x} y={y + 4} text-anchor={anchor}>
           {text}
         </text>
@@ -202,10 +203,10 @@ interface Label {
 }
 
 /** Places each label to the right of its mark, or else to the left. Omits a label that would overlap something. */
-function labels(marks: readonly Mark[], width: number): readonly Label[] {
+function labels(marks: readonly Mark[], width: number, names: Names): readonly Label[] {
   const taken: [from: number, to: number][] = []
   return marks.toReversed().flatMap(({ event, at }): Label[] => {
-    const text = describe(event)
+    const text = describe({ ...event, nodeId: names.short(event.nodeId) })
     const long = text.length * 6.2
     const spans: [number, number][] = [
       [at + 12, at + 12 + long],

@@ -7,10 +7,12 @@ export function Troubles({ troubles }: { readonly troubles: readonly Trouble[] }
   // A live region announces changes only if it exists before them.
   return (
     <section class="troubles" aria-label="Troubles" aria-live="polite">
-      {troubles.map(({ kind, severity, title, detail, view, subject }) => (
+      {troubles.map(({ kind, severity, title, detail, withNames, view, subject }) => (
         <p key={kind} class={severity}>
-          <a href={subject === undefined ? `#${view}` : addressOf(view, subject)}>{title}</a>{' '}
-          <span>{detail}</span>
+          <a href={subject === undefined ? `#${view}` : addressOf(view, subject)}>
+            {withNames?.title ?? title}
+          </a>{' '}
+          <span>{withNames?.detail ?? detail}</span>
         </p>
       ))}
     </section>

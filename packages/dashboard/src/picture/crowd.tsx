@@ -1,6 +1,7 @@
 import type { ClusterView, Figures, Node } from '@conclave/gateway'
 import type { JSX, TargetedMouseEvent } from 'preact'
 import { inOffice } from '../live/cluster-state.ts'
+import { useNames } from '../live/names.ts'
 import { layOutCrowd, type Seat } from './crowd-layout.ts'
 import { Dots } from './dots.tsx'
 import { pathOfArc, pathOfWatch, taskArcs } from './geometry.ts'
@@ -121,10 +122,11 @@ function Name({
   readonly y: number
   readonly kind: 'leader' | 'next'
 }): JSX.Element {
+  const names = useNames()
   return (
     <g class={`node ${kind}`}>
       <text class="name" x={x} y={y}>
-        {id}
+        {names.full(id)}
       </text>
       <text class="role" x={x} y={y + 16}>
         {role}

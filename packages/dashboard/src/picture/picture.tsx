@@ -3,6 +3,7 @@ import type { JSX, TargetedKeyboardEvent } from 'preact'
 import { useState } from 'preact/hooks'
 import { useSize } from '../frame/use-size.ts'
 import { inOffice } from '../live/cluster-state.ts'
+import { useNames } from '../live/names.ts'
 import { crowdHeight } from './crowd-layout.ts'
 import { Crowd } from './crowd.tsx'
 import { Dots } from './dots.tsx'
@@ -151,12 +152,13 @@ const MAX_SEGMENTS = 24
 
 function NodeMark({ node, busy, x, y, column, onOpen, onHover }: NodeMarkProps): JSX.Element {
   const { id, state, place } = node
+  const replica = useNames().find(id)
   const segments = Math.min(node.slots, MAX_SEGMENTS)
   const lit = Math.min(segments, Math.ceil((busy * segments) / Math.max(1, node.slots)))
   const isLeader = (node.role === 'leader' || node.isStandIn === true) && state !== 'dead'
   const condition = state === 'up' && (node.isSick || node.healthProblem !== undefined) ? 'sick' : state
   const isNext = node.isSuccessor === true && !isLeader && condition === 'up'
-  const office = node.isStandIn === true ? 'stands in' : 'leader'
+  const office = node.isStandIn === true ? 'stands in' : replica === undefined ? 'leader' : 'leads queues'
   const trouble = node.absence === undefined ? condition : 'absent'
   const says = isLeader ? office : trouble !== 'up' ? trouble : isNext ? 'next in line' : ''
   const onKeyDown = (event: TargetedKeyboardEvent<SVGGElement>): void => {
@@ -193,10 +195,10 @@ function NodeMark({ node, busy, x, y, column, onOpen, onHover }: NodeMarkProps):
         stroke-dasharray={`${'0.8 0.2 '.repeat(lit)}0 ${segments + 1}`}
       />
       <text class="place" y="5">
-        {SYMBOLS[state] ?? place}
+        {SYMBOLS[state] ?? replica?.place ?? place}
       </text>
       <text class="name" y="48">
-        {fitted(id, column - 4)}
+        {fitted(replica?.shortName ?? id, column - 4)}
       </text>
       <text class="role" y="64">
         {says}

@@ -3,6 +3,7 @@ import type { ComponentChildren, JSX } from 'preact'
 import { moveOf } from '../frame/absence.tsx'
 import { addressOf } from '../frame/address.ts'
 import { count, number, shortTime } from '../frame/format.ts'
+import { useNames } from '../live/names.ts'
 
 type ServedQueue = NonNullable<Node['queues']>[number]
 
@@ -105,11 +106,12 @@ function Table({
 }
 
 function Row({ node, children }: { readonly node: Node; readonly children: ComponentChildren }): JSX.Element {
+  const names = useNames()
   return (
     <tr>
       <td>
         <a class="link mono" href={addressOf('overview', node.id)}>
-          {node.id}
+          {names.short(node.id)}
         </a>
       </td>
       <td class="wide">{node.host}</td>

@@ -1,10 +1,12 @@
 import type { ServiceShards } from '@conclave/gateway'
 import type { JSX } from 'preact'
 import { count, number } from '../frame/format.ts'
+import { useNames } from '../live/names.ts'
 import { useRead } from '../live/use-read.ts'
 
 /** How many shards each replica owns. It shows nothing unless a service has shards. */
 export function ShardTables(): JSX.Element {
+  const names = useNames()
   const { result } = useRead<{ readonly services: readonly ServiceShards[] }>('/shards', { everyMs: 2_000 })
   return (
     <>
@@ -28,7 +30,7 @@ export function ShardTables(): JSX.Element {
               {replicas.map(({ process, address, state, shards }) => (
                 <tr key={`${process} ${address}`}>
                   <td class="mono name" title={process}>
-                    {process}
+                    {names.full(process)}
                   </td>
                   <td class="mono wide">{address}</td>
                   <td>{state === 'ready' ? state : <span class="chip">{state}</span>}</td>
