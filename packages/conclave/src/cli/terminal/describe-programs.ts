@@ -6,6 +6,7 @@ import type {
   ProgramInfo,
   ProgramTraffic,
 } from '@conclave/cluster'
+import { replicaName } from '@conclave/core'
 import { count, duration } from './output.ts'
 import { paint, shown, type Shown } from './shown.ts'
 import { formatTable, type Column } from './table.ts'
@@ -75,43 +76,55 @@ export function describePrograms(
   })
 }
 
-/** The lines for `top`. */
+/** The lines for `top`. Without a `terminalWidth`, they are for a pipe. */
 export function programTable(
   programs: readonly ProgramInfo[],
   problems: readonly Problem[],
-  maxWidth: number = Infinity,
+  terminalWidth?: number,
 ): readonly Shown[] {
+  const maxWidth = terminalWidth ?? Infinity
   const served = programs.filter(({ traffic }) => traffic !== undefined)
   return [
     formatTable(COLUMNS, programs, { maxWidth }),
     ...(served.length === 0 ? [] : [shown`\n${formatTable(TRAFFIC_COLUMNS, served, { maxWidth })}`]),
-    ...programs.flatMap(each => notesOf(each, problems, `${nameOfProgram(each)}: `)),
+    ...programs.flatMap(each =>
+      notesOf(each, problems, `${nameOfProgram(each)}: `, terminalWidth !== undefined),
+    ),
   ]
 }
 
-/** The program's problems, the progress of its restart, its mixed releases, and each replica that is unready or on trial. */
-function notesOf(
-  { name, rollout, bake, releases = [], notReady = [] }: ProgramInfo,
-  problems: readonly Problem[],
-  prefix: string,
-): readonly Shown[] {
+/** The progress of the program's restart, and its mixed releases. */
+export function describeDeployment({ rollout, bake, releases = [] }: ProgramInfo): readonly string[] {
   const progress =
     rollout &&
     `restart ${rollout.restartId.slice(0, 8)} has ${rollout.phase === 'rollingBack' ? 'rolled back' : 'replaced'} ${rollout.replaced} of ${rollout.total}`
+  return [
+    ...(progress === undefined ? [] : [progress]),
+    ...(bake === undefined ? [] : [describeBake(bake)]),
+    ...(releases.length > 1 ? releases : []).map(
+      ({ replicas, hosts, label }) => `${label}  ${count(replicas, 'replica')} on ${hosts.join(', ')}`,
+    ),
+  ]
+}
+
+/** The program's problems, its deployment, and each replica that is unready or on trial. A pipe gets the replicas' numbers. */
+function notesOf(
+  program: ProgramInfo,
+  problems: readonly Problem[],
+  prefix: string,
+  usesNames: boolean = false,
+): readonly Shown[] {
+  const { name, notReady = [] } = program
   return [
     ...problems
       .filter(each => each.scope === 'program' && each.name === name)
       .map(({ message, isAdvisory }) =>
         isAdvisory ? paint(`${prefix}warning: ${message}`, 'warning') : paint(prefix + message, 'bad'),
       ),
-    ...(progress === undefined ? [] : [paint(prefix + progress, 'news')]),
-    ...(bake === undefined ? [] : [paint(prefix + describeBake(bake), 'news')]),
-    ...(releases.length > 1 ? releases : []).map(({ replicas, hosts, label }) =>
-      paint(`${prefix}${label}  ${count(replicas, 'replica')} on ${hosts.join(', ')}`, 'news'),
-    ),
+    ...describeDeployment(program).map(line => paint(prefix + line, 'news')),
     ...notReady.map(({ host, place, condition, problem: reason }) =>
       paint(
-        `${prefix}replica ${place} on ${host}  ${condition}${reason === undefined ? '' : `: ${reason}`}`,
+        `${prefix}${replicaName(usesNames ? name : null, place, host)}  ${condition}${reason === undefined ? '' : `: ${reason}`}`,
         condition === 'unready' ? 'warning' : 'news',
       ),
     ),
@@ -123,7 +136,7 @@ function describeBake({ endsAtMs, message }: BakeInfo): string {
   return `baking${left}: ${message}`
 }
 
-function describeTraffic(traffic: ProgramTraffic): string {
+export function describeTraffic(traffic: ProgramTraffic): string {
   const { errorRatio, medianMs, p99Ms } = traffic
   const details =
     errorRatio === undefined

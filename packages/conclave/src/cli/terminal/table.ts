@@ -47,7 +47,7 @@ export function formatTable<Row>(
 }
 
 /** The number of terminal cells that a text takes when it is shown. */
-function widthOf(text: string): number {
+export function widthOf(text: string): number {
   const visible = forOneLine(text).replace(/[\p{Mn}\p{Cf}]/gu, '')
   return Array.from(visible).length + (visible.match(WIDE)?.length ?? 0)
 }

@@ -1,10 +1,11 @@
-import type { CopyInfo, NodeReport, WorkerInfo } from '@conclave/cluster'
+import type { CopyInfo, NodeReport, ReplicaDirectory, WorkerInfo } from '@conclave/cluster'
 import { Command } from 'commander'
 import { addConnectionOptions } from '../../input/connection-options.ts'
 import { LiveNodes, NO_NODES } from '../../connecting/live-nodes.ts'
 import { clusterOption } from '../../input/options.ts'
 import { describeUnreachable, duration, say } from '../../terminal/output.ts'
 import { describeMixedCode } from '../../terminal/describe-code.ts'
+import { describeLeads } from '../../terminal/describe-replica.ts'
 import { printRows } from '../../terminal/print-rows.ts'
 import type { Column } from '../../terminal/table.ts'
 import { withCluster, type ClusterValues } from '../../connecting/with-cluster.ts'
@@ -17,6 +18,7 @@ interface NodesValues extends ClusterValues {
 type ListedNode = Pick<NodeReport, 'nodeId'> & {
   readonly state: 'up' | 'sick' | 'drained' | 'leaving' | 'silent'
   readonly copy?: CopyInfo & { readonly condition: string }
+  readonly replica?: Pick<CopyInfo, 'port' | 'restarts'> & { readonly name: string }
 } & Pick<WorkerInfo, 'absence'> &
   Partial<Figures>
 
@@ -76,6 +78,25 @@ const COPY_COLUMNS: readonly Column<ListedNode>[] = [
   { title: 'RESTARTS', isNumber: true, text: ({ copy }) => String(copy?.restarts ?? '') },
 ]
 
+/** A terminal shows each replica's name, what it leads, and also the port of a replica that is a node. A pipe keeps its columns. */
+function terminalColumns({ aliases }: ReplicaDirectory): readonly Column<ListedNode>[] {
+  const roleOf = ({ nodeId, role }: ListedNode): string =>
+    describeLeads(aliases.get(nodeId)?.copy.leads ?? [], role === 'leader') ?? role ?? ''
+  return [
+    { title: 'REPLICA', text: ({ nodeId, replica }) => replica?.name ?? nodeId },
+    { title: 'ROLE', text: roleOf },
+    ...COLUMNS.filter(({ title }) => !['NODE', 'ROLE', 'HOST'].includes(title)),
+    { title: 'HOST', text: ({ host = '', replica }) => (replica === undefined ? host : '') },
+    { title: 'PORT', isNumber: true, text: ({ replica }) => String(replica?.port ?? '') },
+    { title: 'RESTARTS', isNumber: true, text: ({ replica }) => String(replica?.restarts ?? '') },
+  ]
+}
+
+const ID_COLUMN: Column<ListedNode> = {
+  title: 'ID',
+  text: ({ nodeId, replica }) => (replica === undefined ? '' : nodeId),
+}
+
 /** Programs that read the JSON know only the states of nodes. */
 const STATE_OF_COPY = {
   starting: 'silent',
@@ -108,8 +129,10 @@ Example:
 async function nodes(options: NodesValues, command: Command): Promise<void> {
   await withCluster(options, command, async (cluster, signal) => {
     await using live = await LiveNodes.observe(cluster, signal)
-    const { describeRelease, findMixedCode, replicaConditionOf } = await import('@conclave/cluster')
+    const { describeRelease, findMixedCode, replicaConditionOf, ReplicaDirectory } =
+      await import('@conclave/cluster')
     const { workers, drained, agents } = live.status
+    const directory = new ReplicaDirectory(live.status)
     const copies = agents.flatMap(({ host, runsService, copies = [] }) =>
       copies
         .filter(({ isNode }) => runsService === true && !isNode)
@@ -124,7 +147,13 @@ async function nodes(options: NodesValues, command: Command): Promise<void> {
       ...copies,
     ].map((node): ListedNode => {
       const absence = absences.get(node.nodeId)
-      return absence === undefined ? node : { ...node, state: 'silent', absence }
+      const named = directory.aliases.get(node.nodeId)
+      const { port, restarts = 0 } = node.copy ?? named?.copy ?? {}
+      return {
+        ...node,
+        ...(absence && { state: 'silent', absence }),
+        ...(named && { replica: { name: named.name, port, restarts } }),
+      }
     })
     // A replica that is a node has its row from its report, which lacks the release.
     const releases = new Map(
@@ -136,23 +165,28 @@ async function nodes(options: NodesValues, command: Command): Promise<void> {
       const release = copy === undefined ? releases.get(nodeId) : copy.release
       return release === undefined ? '' : describeRelease(release)
     }
+    const usesNames = process.stdout.isTTY && options.json !== true && directory.replicas.length > 0
+    const release = { title: 'RELEASE', text: textOf }
+    const wanted = usesNames
+      ? [...terminalColumns(directory), release, ID_COLUMN]
+      : [...COLUMNS, ...COPY_COLUMNS, release]
     const columns =
-      releases.size === 0
+      releases.size === 0 && !usesNames
         ? COLUMNS
-        : [...COLUMNS, ...COPY_COLUMNS, { title: 'RELEASE', text: textOf }].filter(({ text }) =>
-            listed.some(row => text(row) !== ''),
-          )
-    await printRows(columns, listed, { ...options, whenEmpty: NO_NODES })
+        : wanted.filter(({ text }) => listed.some(row => text(row) !== ''))
+    const rows = usesNames ? directory.inOrder(listed, ({ nodeId }) => nodeId) : listed
+    await printRows(columns, rows, { ...options, whenEmpty: NO_NODES })
     if (options.json === true) return
+    const tell = (line: string): void => say(usesNames ? directory.inText(line) : line)
     for (const { name, problem, isNode } of agents.flatMap(agent => agent.copies ?? []))
-      if (problem !== undefined && !isNode) say(`Warning: ${name} is not up: ${problem}`)
-    for (const worker of workers) if (worker.unreachable !== undefined) say(describeUnreachable(worker))
+      if (problem !== undefined && !isNode) tell(`Warning: ${name} is not up: ${problem}`)
+    for (const worker of workers) if (worker.unreachable !== undefined) tell(describeUnreachable(worker))
     for (const { nodeId, loadError } of live.reports)
-      if (loadError !== undefined) say(`Warning: ${nodeId} has fewer slots: ${loadError}`)
+      if (loadError !== undefined) tell(`Warning: ${nodeId} has fewer slots: ${loadError}`)
     for (const { nodeId, healthProblem } of live.reports)
       if (healthProblem !== undefined)
-        say(`Warning: ${nodeId} gets no tasks, because a health check fails: ${healthProblem}`)
-    for (const mixed of findMixedCode(live.reports)) say(`Warning: ${describeMixedCode(mixed)}`)
+        tell(`Warning: ${nodeId} gets no tasks, because a health check fails: ${healthProblem}`)
+    for (const mixed of findMixedCode(live.reports)) tell(`Warning: ${describeMixedCode(mixed)}`)
   })
 }
 

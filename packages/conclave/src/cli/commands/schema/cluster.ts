@@ -57,6 +57,14 @@ export const Nodes = z.array(
       .unwrap()
       .element.optional()
       .describe('Only for a replica that is not a node.'),
+    replica: z
+      .object({
+        name: z.string().describe('Such as `shop.2 on host-1`.'),
+        port: Count.optional(),
+        restarts: Count,
+      })
+      .optional()
+      .describe('For each replica of a program, whether or not it is a node.'),
     state: z
       .enum(['up', 'sick', 'drained', 'leaving', 'silent'])
       .describe(

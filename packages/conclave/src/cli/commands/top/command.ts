@@ -79,7 +79,8 @@ Example:
 async function top(options: TopValues, command: Command): Promise<void> {
   await withCluster(options, command, async (cluster, signal) => {
     await using live = await LiveNodes.observe(cluster, signal)
-    const { findProblems, jobPhaseOf } = await import('@conclave/cluster')
+    const { findProblems, jobPhaseOf, ReplicaDirectory, withNumberedReplicas } =
+      await import('@conclave/cluster')
     if (options.json === true || !process.stdout.isTTY) {
       const programs = options.json === true ? [] : ownProgramsOf(live.status)
       if (live.reports.length > 0 || programs.length === 0)
@@ -93,13 +94,26 @@ async function top(options: TopValues, command: Command): Promise<void> {
       const { reports, status, inOffice } = live
       const { leader, jobs } = status
       const running = jobs.filter(job => jobPhaseOf(job, Date.now(), false) === 'running').length
-      const workers = reports.filter(({ role }) => role === 'worker').length
-      const elected = leader === null ? 'No node leads' : `${leader.nodeId} leads ${count(workers, 'worker')}`
-      const first = inOffice?.isStandIn === true ? `${inOffice.nodeId} stands in for the leader` : elected
+      const directory = new ReplicaDirectory(status)
+      const workers = count(status.workers.length, 'worker')
+      const elected =
+        leader === null
+          ? 'No node leads the queues'
+          : `${directory.nameOf(leader.nodeId)} leads the queues, with ${workers}`
+      const first =
+        inOffice?.isStandIn === true
+          ? `${directory.nameOf(inOffice.nodeId)} stands in for the leader`
+          : elected
       const head = `${first}, ${count(running, 'job')} running. Ctrl-C ends this.`
-      const table = formatTable(columnsOf(reports), reports, { maxWidth: process.stdout.columns })
-      const notes = absencesOf(live).map(line => paint(line, 'bad'))
-      const programs = ownProgramsOf(status)
+      const rows = directory
+        .inOrder(reports, ({ nodeId }) => nodeId)
+        .map(report => ({ ...report, nodeId: directory.nameOf(report.nodeId) }))
+      const table = formatTable(columnsOf(reports), rows, { maxWidth: process.stdout.columns })
+      const notes = absencesOf(live).map(line => paint(directory.inText(line), 'bad'))
+      const programs = ownProgramsOf(status).map(program => ({
+        ...program,
+        problem: program.problem && withNumberedReplicas(program.name, program.problem),
+      }))
       const above =
         programs.length === 0
           ? []

@@ -1,4 +1,5 @@
 import type { Agent, AgentNode } from '@conclave/cluster'
+import { replicaName } from '@conclave/core'
 import { duration, say, sayAt } from '../../terminal/output.ts'
 
 export interface Wording {
@@ -13,7 +14,7 @@ export const NODE_WORDING: Wording = {
   ended: (_place, pid) => (pid === undefined ? 'A node' : `The node with pid ${pid}`),
 }
 
-export const PROGRAM_WORDING: Wording = {
+const PROGRAM_WORDING: Wording = {
   up: ({ nodeId, pid, port, restarts }) =>
     `${nodeId} is up (pid ${pid}, port ${port}${replacementNote(restarts)})`,
   ended: (place, pid) => `Replica ${place}${pid === undefined ? '' : ` (pid ${pid})`}`,
@@ -24,10 +25,20 @@ function replacementNote(restarts: number): string {
 }
 
 /** Names replicas as their lines of output do. */
-export function appWording(name: string): Wording {
+export function appWording(name: string | undefined): Wording {
   return {
-    up: ({ place, pid }) => `${name}.${place} is up (pid ${pid})`,
-    ended: (place, pid) => `${name}.${place}${pid === undefined ? '' : ` (pid ${pid})`}`,
+    up: ({ place, pid }) => `${replicaName(name, place)} is up (pid ${pid})`,
+    ended: (place, pid) => `${replicaName(name, place)}${pid === undefined ? '' : ` (pid ${pid})`}`,
+  }
+}
+
+/** A terminal gets the names of the replicas. A pipe gets their IDs, because scripts read those lines. */
+export function programWording(name: string | undefined, isTerminal: boolean): Wording {
+  if (!isTerminal) return PROGRAM_WORDING
+  return {
+    ...appWording(name),
+    up: ({ place, pid, port, restarts }) =>
+      `${replicaName(name, place)} is up (pid ${pid}, port ${port}${replacementNote(restarts)})`,
   }
 }
 

@@ -1,8 +1,9 @@
 import { hubOf, isHubUrl, withoutSecret } from '@conclave/client'
 import type { Cluster } from '@conclave/cluster'
-import { formatEndpoint, forShell, messageOf, WorkingFolder } from '@conclave/core'
+import { formatEndpoint, forShell, WorkingFolder } from '@conclave/core'
 import type { Command } from 'commander'
 import { connectCluster } from '../../../api/connect.ts'
+import { logsJson } from '../../../api/json-log.ts'
 import {
   createLocalAgent,
   localConnectOf,
@@ -24,11 +25,12 @@ import { verboseLogger } from '../../input/options.ts'
 import { locateForRestarts } from '../../input/start-folder.ts'
 import { parseTaskModules } from '../../input/task-modules.ts'
 import { aborted } from '../../interrupt.ts'
-import { hex, say, sayAt, warn } from '../../terminal/output.ts'
+import { say, sayAt, warn } from '../../terminal/output.ts'
 import { Observer } from './observer.ts'
 import { probesOf, type ProbeSlot } from './probes.ts'
 import { agentOptionsOf } from '../../input/program-values.ts'
-import { NODE_WORDING, PROGRAM_WORDING, tellIfIdle, tellOfReplicas } from './tell-of-replicas.ts'
+import { tellOfLeaders } from './tell-of-leaders.ts'
+import { NODE_WORDING, programWording, tellIfIdle, tellOfReplicas } from './tell-of-replicas.ts'
 import { untilReady } from './until-ready.ts'
 import { connectOf, type UpOptions } from './up-options.ts'
 import { warnOfTarget } from './warn-of-target.ts'
@@ -106,14 +108,15 @@ export async function upProgram(program: readonly string[], context: UpContext):
     showFailure()
     throw error
   })
-  tellOfReplicas(agent, hasProgram ? PROGRAM_WORDING : NODE_WORDING, signal)
+  const usesNames = (hasProgram || name !== undefined) && process.stderr.isTTY && !logsJson()
+  tellOfReplicas(agent, hasProgram || usesNames ? programWording(name, usesNames) : NODE_WORDING, signal)
   tellIfIdle(agent, name)
   if (listen !== undefined) say(`The program is at http://${formatEndpoint(listen)}`)
   await using observer = new Observer([agent], signal, async keep => {
     const cluster = await observeCluster(local, context)
     keep(cluster)
     context.probes.current = probesOf(agent, cluster.zk, options.startTimeout)
-    void tellOfLeaders(cluster, signal)
+    void tellOfLeaders(cluster, usesNames, signal)
     void warnOfTarget(cluster, options)
     tellHowToLook(local, context)
     keep(await serveDashboard(cluster, local, hasProgram, context))
@@ -195,15 +198,5 @@ async function serveDashboard(
       await using _experiments = experiments
       await gateway.close()
     },
-  }
-}
-
-async function tellOfLeaders(cluster: Cluster, signal: AbortSignal): Promise<void> {
-  try {
-    for await (const leader of cluster.observeLeader(signal)) {
-      if (leader !== null) say(`${leader.nodeId} is the leader (fencing token ${hex(leader.fencingToken)})`)
-    }
-  } catch (error) {
-    if (!signal.aborted) sayAt('warn', `The leader cannot be told any more: ${messageOf(error)}`)
   }
 }

@@ -1,0 +1,13 @@
+/** The duty of the cluster's own leader, as opposed to the leader of one of the user's elections. */
+export const QUEUES = 'queues'
+
+/** Returns the name that a program passes to `cluster.service` or `cluster.election`. */
+export function electionName(path: string): string {
+  return path.replace(/^\/elections\//, '')
+}
+
+/** Says what a process leads: `leads shop, queues`. Returns `undefined` if it leads nothing. */
+export function describeLeads(elections: readonly string[], leadsQueues: boolean): string | undefined {
+  const led = [...elections.map(electionName), ...(leadsQueues ? [QUEUES] : [])]
+  return led.length === 0 ? undefined : `leads ${led.join(', ')}`
+}
