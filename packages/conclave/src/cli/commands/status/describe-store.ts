@@ -10,11 +10,11 @@ export function describeStore(store: StoreHealth | undefined): readonly (Shown |
   return [
     `store    ${location}`,
     ...(contents === undefined ? [] : [`  ${describeContents(contents)}`]),
-    ...problems.map(problem => shown`  ${paint(describeProblem(problem), 'bad')}`),
+    ...problems.map(problem => shown`  ${paint(describeStoreProblem(problem), 'bad')}`),
   ]
 }
 
-function describeProblem({ nodeId, reason, refusesToLead }: StoreProblem): string {
+export function describeStoreProblem({ nodeId, reason, refusesToLead }: StoreProblem): string {
   if (refusesToLead) return `node ${nodeId} refuses to lead: ${reason}`
   return `it is slow or down for node ${nodeId}: ${reason}`
 }

@@ -1,0 +1,121 @@
+import type { ClusterStatus, NodeReport, Problem, ServedQueue } from '@conclave/cluster'
+import { formatEndpoint } from '@conclave/core'
+import { describeMixedCode } from '../../terminal/describe-code.ts'
+import { describePrograms, nounFor, ownProgramsOf } from '../../terminal/describe-programs.ts'
+import { count, describeTarget, describeUnreachable, hex } from '../../terminal/output.ts'
+import { joinShown, paint, shown, type Shown } from '../../terminal/shown.ts'
+import { describeDamage } from './describe-damage.ts'
+import { describeHubs } from './describe-hubs.ts'
+import { describeJobs } from './describe-jobs.ts'
+import { describeQueues } from './describe-queues.ts'
+import { describeStore } from './describe-store.ts'
+import { describeElections } from './elections.ts'
+import { isServiceOnly, type LiveStatus } from './live-status.ts'
+import { describeReleases } from './releases.ts'
+import { describeServiceProblems } from './service-problems.ts'
+import { describeShards } from './shards.ts'
+import { describeSingleCopies } from './single-copies.ts'
+
+/** The lines for a pipe. Scripts read them, so they must not change. */
+export function describeForPipe(
+  status: LiveStatus,
+  problems: readonly Problem[],
+  isLeaderReached: boolean,
+): Shown {
+  const { cluster, leader, workers, agents, target, drained, partitions, jobs } = status
+  const unnamed = agents.filter(({ program }) => program === undefined)
+  const lines = [
+    `cluster  ${cluster}`,
+    shown`leader   ${describeLeader(status)}`,
+    ...describeHealth(leader),
+    ...(leader === null || isLeaderReached
+      ? []
+      : [
+          shown`    ${paint(`this machine cannot reach it at ${formatEndpoint(leader.endpoint)}`, 'warning')}`,
+        ]),
+    ...describeHubs(status.hubs),
+    `workers  ${workers.length}`,
+    ...workers.flatMap(worker => {
+      const { nodeId, address, port, slots, pid, tasks, unreachable, priority } = worker
+      const place = port === 0 ? 'no port' : formatEndpoint({ host: address, port })
+      const line = `  ${nodeId}  ${place}  pid ${pid}  ${count(slots, 'slot')}  ${tasks.join(', ') || (worker.queues === undefined ? 'no tasks' : 'handlers')}${describeVersion(worker)}`
+      return [
+        priority === undefined ? line : `${line}  priority ${priority}`,
+        ...(unreachable === undefined ? [] : [shown`    ${paint(describeUnreachable(worker), 'bad')}`]),
+        ...(worker.queues ?? []).map(describeServedQueue),
+        ...describeHealth(worker),
+      ]
+    }),
+    ...status.mixedCode.map(mixed => shown`code     ${paint(describeMixedCode(mixed), 'warning')}`),
+    ...describeReleases(status.releases),
+    ...(status.downgradeObstacles ?? []).map(
+      obstacle => shown`  ${paint(`a leader of 0.3.0 would serve no queue: ${obstacle}`, 'bad')}`,
+    ),
+    ...describePrograms(ownProgramsOf(status), problems),
+    ...describeAgents(agents),
+    ...(target === null ? [] : [`target   ${describeTarget(target, nounFor(unnamed))}`]),
+    ...drained.map(({ name, isEmpty }) => `drained  ${name}  ${isEmpty ? 'empty' : 'its tasks are ending'}`),
+    ...(partitions.length === 0
+      ? []
+      : [`partitions ${partitions.length}`, ...describePartitions(partitions)]),
+    ...describeElections(status),
+    ...describeShards(status.shards),
+    ...describeServiceProblems(problems),
+    ...describeJobs(jobs),
+    ...describeQueues(status.queues),
+    ...describeStore(status.store),
+    ...describeSingleCopies(status.singleCopies, status.hubs),
+    ...describeDamage(status),
+    ...(status.versionProblems ?? []).map(problem => paint(problem, 'bad')),
+    ...(status.programs ?? []).flatMap(({ unreachable }) =>
+      unreachable === undefined ? [] : paint(`Warning: ${unreachable}`, 'warning'),
+    ),
+  ]
+  return joinShown(lines, '\n')
+}
+
+/** Counts processes, because the agent of an ecosystem file registers once for each app. */
+function describeAgents(agents: ClusterStatus['agents']): readonly string[] {
+  const processes = new Set(agents.map(({ host, pid }) => `${host} ${pid}`)).size
+  const programs = new Set(agents.map(({ program }) => program)).size
+  return [
+    `agents   ${processes}${processes < agents.length ? `, running ${count(programs, 'program')}` : ''}`,
+    ...agents.map(agent => {
+      const { agentId, host, pid, nodes, program } = agent
+      const running = count(nodes.length, nounFor([agent]))
+      return `  ${agentId}  on ${host}  pid ${pid}  ${running}${program === undefined ? '' : ` of ${program}`}`
+    }),
+  ]
+}
+
+function describeHealth(node: Pick<NodeReport, 'healthProblem'> | null): readonly Shown[] {
+  if (node?.healthProblem === undefined) return []
+  return [shown`    ${paint(`it gets no tasks, because a health check fails: ${node.healthProblem}`, 'bad')}`]
+}
+
+function describeServedQueue({ queue, slots, handlers, state }: ServedQueue): Shown {
+  const names =
+    handlers === undefined ? '' : `  ${handlers.includes('*') ? 'all tasks' : handlers.join(', ')}`
+  const note = state === 'working' ? '' : shown`  ${paint(state, 'warning')}`
+  return shown`    queue ${queue}  ${count(slots, 'slot')}${names}${note}`
+}
+
+function describeVersion({ codeVersion }: { readonly codeVersion?: string | undefined }): string {
+  return codeVersion === undefined ? '' : `  code ${codeVersion}`
+}
+
+/** One line for each owner. */
+function describePartitions(owners: readonly string[]): readonly string[] {
+  return [...new Set(owners)].sort().map(owner => {
+    const own = [...owners.keys()].filter(partition => owners[partition] === owner)
+    return `  ${owner}  ${own.join(', ')}`
+  })
+}
+
+function describeLeader(status: LiveStatus): Shown | string {
+  const { leader, standIn } = status
+  if (standIn !== undefined)
+    return shown`${standIn}  ${paint(`stands in for ${leader?.nodeId ?? 'the leader'}, which does not answer`, 'warning')}`
+  if (leader === null) return isServiceOnly(status) ? 'none' : paint('none', 'bad')
+  return `${leader.nodeId} (fencing token ${hex(leader.fencingToken)})${describeVersion(leader)}`
+}

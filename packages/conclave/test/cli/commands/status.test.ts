@@ -1,0 +1,151 @@
+import { expect, test } from 'vitest'
+import { describeForTerminal, MAX_CONCERNS } from '../../../src/cli/commands/status/for-terminal.ts'
+import { isServiceOnly } from '../../../src/cli/commands/status/live-status.ts'
+import { MAX_ROWS } from '../../../src/cli/commands/status/replica-table.ts'
+import { leaderNameOf } from '../../../src/cli/commands/up/tell-of-leaders.ts'
+
+const NOW_MS = 1e9
+const LISTS = [
+  'candidates',
+  'workers',
+  'agents',
+  'partitions',
+  'drained',
+  'jobs',
+  'mixedCode',
+  'releases',
+  'queues',
+  'reports',
+  'silent',
+]
+const EMPTY = {
+  ...Object.fromEntries(LISTS.map(name => [name, []])),
+  cluster: 'default',
+  leader: null,
+  target: null,
+  nowMs: NOW_MS,
+}
+
+const replica = (place: number, more = {}) => ({
+  name: `id-${place}`,
+  place,
+  state: 'up',
+  pid: 100 + place,
+  port: 61_000 + place,
+  restarts: 0,
+  startedAtMs: NOW_MS - 3_500_000,
+  memoryBytes: 2 ** 30,
+  release: { folder: 'v1' },
+  ...more,
+})
+const shop = (copies: object[], program = {}, host = 'a') => ({
+  agents: [{ program: 'shop', host, runsService: true, copies }],
+  programs: [{ name: 'shop', target: null, ready: copies.length, desired: copies.length, ...program }],
+})
+const ELECTION = {
+  path: '/elections/shop',
+  leader: { id: 'a:100' },
+  sinceMs: NOW_MS - 5_000,
+  next: { id: 'a:101' },
+}
+const CRASHED = { restarts: 1, lastCrash: { atMs: NOW_MS - 3_500_000, cause: 'exit code 3' } }
+const linesOf = (status: object): string[] =>
+  describeForTerminal({ ...EMPTY, ...status }, 100).escaped.split('\n')
+
+test('status - has the verdict, a row for each replica, and what each leader leads', () => {
+  expect(
+    linesOf({
+      ...shop([replica(0, { leads: ['/elections/shop'] }), replica(1, { isNode: true, ...CRASHED })], {
+        addresses: ['http://a:3000'],
+      }),
+      leader: { nodeId: 'id-1', fencingToken: 255n },
+      workers: [{ nodeId: 'id-1', host: 'a', pid: 101 }],
+      elections: [ELECTION],
+      shards: [{ service: 'shop', count: 8, ownerless: 0, replicas: [{ process: 'a:100', shards: 8 }] }],
+    }),
+  ).toEqual([
+    'Healthy: shop has 2 of 2 replicas ready',
+    '',
+    'REPLICA      STATE  ROLE          SHARDS  RELEASE   PORT      UP  RESTARTS     CRASHED   MEMORY',
+    'shop.0 on a  up     leads shop         8  v1       61000  58 min         0              1024 MB',
+    'shop.1 on a  up     leads queues          v1       61001  58 min         1  58 min ago  1024 MB',
+    '',
+    'program  shop at http://a:3000: 2 of 2 ready',
+    '         shop.1 on a crashed 58 min ago: exit code 3',
+    'leader   shop.0 on a has led shop for 5 s; shop.1 on a is next',
+    'leader   shop.1 on a leads the queues and jobs, with 1 worker (fencing token 0xff)',
+    'shards   shop has 8 shards on 1 replica',
+    'cluster  default, agents on 1 host',
+  ])
+})
+
+test.each<[object, string[]]>([
+  [
+    shop([replica(0, { state: 'down' })], {
+      ready: 0,
+      problem: 'on a, replica 0 is in a crash loop: \u001b[2J',
+    }),
+    [
+      '1 problem: shop has 0 of 1 replica ready',
+      expect.stringMatching(/^ {2}problem: shop: shop\.0 on a is in a crash loop: [ -~]+$/),
+    ],
+  ],
+  [
+    shop([replica(0, { state: 'starting' })], { ready: 0 }),
+    ['1 warning: shop has 0 of 1 replica ready', '  warning: shop: 1 of 1 replica not ready'],
+  ],
+  [shop([], { isStopped: true }), ['Healthy: shop is stopped', '']],
+  [
+    {},
+    [
+      '1 problem: cluster default has 0 nodes',
+      '  problem: no node leads the queues and jobs, so no task starts',
+    ],
+  ],
+  [{ elections: [ELECTION] }, ['Healthy: shop has a leader', '']],
+])('status - opens with the verdict: %#', (status, lines) => {
+  expect(linesOf(status).slice(0, 2)).toEqual(lines)
+})
+
+test('status - a service without an agent needs no leader, unless it has queues', () => {
+  expect(
+    [{}, { queues: null }].map(more => isServiceOnly({ ...EMPTY, elections: [ELECTION], ...more })),
+  ).toEqual([true, false])
+})
+
+test('status - keeps every column within 100 cells, whatever the names', () => {
+  const long = {
+    leads: ['/elections/注文注文注文注文'],
+    release: { folder: '2030-01-01-120000-abcdef' },
+    ...CRASHED,
+  }
+  const host = 'ip-10-0-1-23.eu-west-1.compute.internal'
+  const lines = linesOf({
+    ...shop([replica(0, long), replica(1, { state: 'stopping' })], {}, host),
+    shards: [{ service: 'shop', count: 8, ownerless: 0, replicas: [{ process: `${host}:100`, shards: 8 }] }],
+  })
+  expect(lines[2]).toMatch(/^REPLICA +STATE +ROLE +SHARDS +RELEASE +PORT +UP +RESTARTS +CRASHED +MEMORY$/)
+  expect(lines[3]).toMatch(/^shop\.0 on .*….* 1024 MB$/)
+  expect(lines.filter(line => line.replaceAll(/[注文]/g, 'xx').length > 100)).toEqual([])
+})
+
+test('status - summarises a large fleet, and keeps the replicas that need attention', () => {
+  const copies = Array.from({ length: 500 }, (_, place) =>
+    replica(place, place >= 485 && { problem: 'no database' }),
+  )
+  const lines = linesOf(shop(copies))
+  expect(lines[MAX_CONCERNS + 1]).toContain('and 5 more')
+  expect(lines.filter(line => line.startsWith('shop.'))).toHaveLength(MAX_ROWS)
+  expect(lines.filter(line => /^shop\.\d+ on a +unready/.test(line))).toHaveLength(15)
+  expect(lines).toContain("and 480 more on 1 host: 480 up; 'conclave nodes' lists all")
+})
+
+test("up - names the leader once its agent has published the replica's node", () => {
+  const nameWith = (more: object) =>
+    leaderNameOf({ ...shop([replica(0, more)]), workers: [], leader: { nodeId: 'node-1', pid: 100 } })
+  expect([{}, { name: 'node-1', isNode: true }, { pid: 7 }].map(nameWith)).toEqual([
+    undefined,
+    'shop.0 on a',
+    'node-1',
+  ])
+})
