@@ -1,10 +1,10 @@
-import type { Cluster, ClusterStatus } from '@conclave/cluster'
-import { UsageError } from '@conclave/core'
+import type { ClusterStatus } from '@conclave/cluster'
 import { Command } from 'commander'
 import { addConnectionOptions } from '../../input/connection-options.ts'
 import { clusterOption } from '../../input/options.ts'
 import { declareDeadLine, describeAbsence, say } from '../../terminal/output.ts'
 import { withCluster, type ClusterValues } from '../../connecting/with-cluster.ts'
+import { joinName, targetToDrain, targetToUndrain } from './drain-target.ts'
 
 interface DrainOptions extends ClusterValues {
   readonly undo?: true
@@ -20,36 +20,51 @@ const SAME_TIME_MS = 1_000
 export function drainCommand(): Command {
   return addConnectionOptions(new Command('drain'))
     .description('stop sending work to a node, replica or host, and wait for its tasks to finish')
-    .argument('<name>', 'a node ID, replica name or host name')
+    .argument('<name...>', 'a host name, a node ID, or a replica such as shop.2 on host-1')
     .addOption(clusterOption())
     .option('--undo', 'start sending it work again')
-    .addHelpText('after', '\nExample:\n  $ conclave drain host-3 --connect zk1:2181,zk2:2181 --cluster words')
+    .addHelpText(
+      'after',
+      `
+A replica's name needs no host if only one host has a replica of that number.
+
+Examples:
+  $ conclave drain host-3 --connect zk1:2181,zk2:2181 --cluster words
+  $ conclave drain shop.2 on host-1`,
+    )
     .action(drain)
 }
 
-async function drain(name: string, options: DrainOptions, command: Command): Promise<void> {
+async function drain(words: readonly string[], options: DrainOptions, command: Command): Promise<void> {
+  const typed = joinName(words)
   await withCluster(options, command, async (cluster, signal) => {
+    const { ReplicaDirectory } = await import('@conclave/cluster')
+    // Another server may have confirmed the drain.
+    if (options.undo) await cluster.zk.sync('/')
+    const status = await cluster.status()
+    const directory = new ReplicaDirectory(status)
+    const { id, replica } = (options.undo ? targetToUndrain : targetToDrain)(typed, status, directory)
+    const name = replica?.name ?? id
     if (options.undo) {
-      // Another server may have confirmed the drain.
-      await cluster.zk.sync('/')
-      const { drained } = await cluster.status()
-      await cluster.undrain(name)
-      const wasDrained = drained.some(each => each.name === name)
+      await cluster.undrain(id)
+      const wasDrained = status.drained.some(each => each.name === id)
       return say(wasDrained ? `${name} gets work again.` : `Nothing has changed: ${name} was not drained.`)
     }
-    await checkName(cluster, name)
     say(`${name} gets no more work. Ctrl-C ends only this wait.`)
+    if (replica?.copy.isNode)
+      say('It is a worker, so it gets no more tasks, but keeps running and serving requests.')
     const observer = await cluster.observe()
     try {
-      for (const tell of [absenceTeller(name), lastLeaderTeller(name)]) {
+      for (const tell of [absenceTeller(id), lastLeaderTeller(id, replica?.name)]) {
         tell(observer.status)
         observer.on('status', tell)
       }
-      await cluster.drain(name, { signal })
+      await cluster.drain(id, { signal })
     } finally {
       await observer.close()
     }
-    say(`${name} is empty. You can stop it now, or let it work again with --undo.`)
+    if (replica?.copy.isNode) say(`${name} has no tasks left. It gets tasks again with --undo.`)
+    else say(`${name} is empty. You can stop it now, or let it work again with --undo.`)
   })
 }
 
@@ -73,13 +88,13 @@ function absenceTeller(name: string): (status: ClusterStatus) => void {
 }
 
 /** Says once that the drain waits because no other node could take over from the leader. */
-function lastLeaderTeller(name: string): (status: ClusterStatus) => void {
+function lastLeaderTeller(name: string, replicaName: string | undefined): (status: ClusterStatus) => void {
   let hasTold = false
   return status => {
     if (hasTold || !isLastLeader(name, status)) return
     hasTold = true
     say(
-      `${status.leader?.nodeId} is the leader, and no other node can take over. The drain waits for such a node, or for --undo.`,
+      `${replicaName ?? status.leader?.nodeId} is the leader, and no other node can take over. The drain waits for such a node, or for --undo.`,
     )
   }
 }
@@ -93,16 +108,4 @@ function isLastLeader(name: string, { leader, candidates, workers, drained }: Cl
     (node.nodeId === name || node.host === name) &&
     workers.every(({ nodeId, host }) => names.has(nodeId) || names.has(host))
   )
-}
-
-/** Rejects an unknown name. Otherwise a typo would look like a node that has no work. */
-async function checkName(cluster: Cluster, name: string): Promise<void> {
-  const { leader, workers, agents } = await cluster.status()
-  const nodes = workers.map(({ nodeId }) => nodeId)
-  nodes.push(...agents.flatMap(({ copies = [] }) => copies.map(copy => copy.name)))
-  if (leader !== null) nodes.push(leader.nodeId)
-  const hosts = [...workers, ...agents].map(({ host }) => host)
-  if (nodes.includes(name) || hosts.includes(name)) return
-  const known = [...new Set([...hosts, ...nodes])].join(', ') || 'none'
-  throw new UsageError(`there is no node, replica or host ${name} in this cluster; there are: ${known}`)
 }
