@@ -62,7 +62,10 @@ test(
     process.kill(old.childPids![0]!, 'SIGKILL')
     const copies = await scene.untilUp(2, [old])
     const leader = await leaderOf(scene)
-    await eventually(async () => (await scene.copies()).every(({ memoryBytes }) => memoryBytes! > 0))
+    await eventually(async () => {
+      const { memoryByPid = {} } = (await scene.cluster.status()).agents[0]!
+      return copies.every(({ pid }) => pid! in memoryByPid)
+    })
 
     const status = await onTerminal(scene, 'status')
     expect(status).toMatch(

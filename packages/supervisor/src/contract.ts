@@ -52,6 +52,8 @@ export interface SupervisorSnapshot {
   readonly nodes: readonly AgentNode[]
   /** Also has the replicas that run beside those of the places. */
   readonly copies: readonly CopyInfo[]
+  /** The resident memory of each replica, by its first process. Absent before the first sample. */
+  readonly memoryByPid: Readonly<Record<string, number>> | undefined
   readonly furtherNodes: readonly FurtherNode[]
   readonly health: ProgramHealth
   readonly rollout: RolloutInfo | undefined

@@ -119,13 +119,9 @@ export class Replicas {
     this.step({ type: 'replica', id, event })
   }
 
-  /** `memory` has the replicas' ids as keys. */
-  describe(memory: ReadonlyMap<number, number>): readonly CopyInfo[] {
+  describe(): readonly CopyInfo[] {
     return this.views.describe(
-      replica => ({
-        startedAtMs: this.#processes.get(replica)?.startedAtMs,
-        memoryBytes: memory.get(replica.id),
-      }),
+      replica => this.#processes.get(replica)?.startedAtMs,
       crash => this.#wallTimeOf(crash),
     )
   }

@@ -102,7 +102,7 @@ export class StatusReader {
 
   /** For the agent's znode. */
   describe(
-    measuresOf: (replica: ReplicaView) => Pick<CopyInfo, 'startedAtMs' | 'memoryBytes'> | undefined,
+    startedAtMsOf: (replica: ReplicaView) => number | undefined,
     wallTimeOf: (crash: Crash) => number = ({ atMs }) => atMs,
   ): readonly CopyInfo[] {
     const { table, desire, history } = this.#supervisor
@@ -132,7 +132,7 @@ export class StatusReader {
         pid: process?.pid,
         port: process?.port,
         ...(childPids.length > 0 && { childPids }),
-        ...measuresOf(replica),
+        startedAtMs: startedAtMsOf(replica),
         leads: leads.length === 0 ? undefined : leads.slice(0, MAX_LISTED_ELECTIONS),
       }
     })

@@ -139,7 +139,8 @@ export class Supervisor {
     const problems = [(needsPort && portProblem) || health.problem, nextBoot.problem]
     return {
       nodes: views.nodes(),
-      copies: this.#replicas.describe(this.#usage.memoryByReplica),
+      copies: this.#replicas.describe(),
+      memoryByPid: this.#memoryByPid(),
       furtherNodes: views.furtherNodes(),
       health: {
         ...health,
@@ -154,6 +155,14 @@ export class Supervisor {
       onlyServes: views.onlyServes,
       hasReadyService: table.ready.some(({ reports }) => reports.member === undefined),
     }
+  }
+
+  #memoryByPid(): SupervisorSnapshot['memoryByPid'] {
+    const entries = [...this.#replicas.processes.keys()].flatMap(({ id, process }) => {
+      const bytes = this.#usage.memoryByReplica.get(id)
+      return process?.pid === undefined || bytes === undefined ? [] : [[process.pid, bytes] as const]
+    })
+    return entries.length === 0 ? undefined : Object.fromEntries(entries)
   }
 
   /** Returns a function that removes the listener. */

@@ -456,6 +456,7 @@ export class Agent {
       capacity: availableParallelism(),
       nodes: nodes.flatMap(({ nodeId }) => nodeId ?? []),
       copies,
+      memoryByPid: snapshot.memoryByPid,
       furtherNodes,
       runsService: isCommand(this.#options) || this.#planner.followsFleet,
       onlyServes,

@@ -51,7 +51,6 @@ export const Copy = z.object({
     .readonly()
     .optional()
     .describe('Up to eight further processes that have a session.'),
-  memoryBytes: z.int().optional().describe('The resident memory of all its processes. Absent up to 0.8.0.'),
   lastCrash: z
     .object({ atMs: z.number(), cause: z.string() })
     .optional()
@@ -76,6 +75,10 @@ export const Fleet = z.object({
       capacity: z.int().describe('The number of processors.'),
       nodes: z.array(z.string()).describe('The names of its replicas that are up.'),
       copies: z.array(Copy).optional().describe('Absent up to 0.4.0.'),
+      memoryByPid: z
+        .record(z.string(), z.int())
+        .optional()
+        .describe('The resident memory of each replica in bytes. Absent up to 0.8.0.'),
       runsService: z
         .boolean()
         .optional()

@@ -73,7 +73,6 @@ const AGENT = only<Agent>(['agentId', 'program', 'host', 'pid', 'capacity', 'nod
     'pid',
     'port',
     'startedAtMs',
-    'memoryBytes',
   ]),
 })
 

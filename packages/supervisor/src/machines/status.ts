@@ -48,8 +48,6 @@ export interface CopyInfo {
   readonly release?: ReleaseInfo | undefined
   /** Up to eight further processes that have a session, such as the child of `npm start`. Absent under agents up to 0.8.0. */
   readonly childPids?: readonly number[] | undefined
-  /** The resident memory of all its processes. Absent under agents up to 0.8.0, on Windows, and before the first sample. */
-  readonly memoryBytes?: number | undefined
   /** The latest failure of a replica with this number. `atMs` is in milliseconds since the Unix epoch. Absent under agents up to 0.8.0. */
   readonly lastCrash?: { readonly atMs: number; readonly cause: string } | undefined
 }

@@ -55,7 +55,7 @@ test('release - scaling uses the good release until the commit, which then repla
     'drain 3',
     'settled r',
   ])
-  expect([script.views.rollout, script.views.describe(() => undefined)[0]!.release]).toEqual([
+  expect([script.views.rollout, script.views.describe(() => 0)[0]!.release]).toEqual([
     undefined,
     { folder: 'v2', restartId: 'r' },
   ])
@@ -208,7 +208,7 @@ test('release - without rollback, a failed restart leaves mixed releases, and he
     script.disk = releaseAt(folder)
     script.end(id, 1)
     script.wait(5_000)
-    expect(script.views.describe(() => undefined)[1]!.release).toEqual({ folder, restartId })
+    expect(script.views.describe(() => 0)[1]!.release).toEqual({ folder, restartId })
   }
 })
 

@@ -38,7 +38,7 @@ test('replica - is starting, ready, unready, draining and exited, and hears of e
     [],
     [],
   ])
-  expect(script.views.describe(() => ({ startedAtMs: 7 }))).toMatchObject([
+  expect(script.views.describe(() => 7)).toMatchObject([
     { state: 'up', problem: 'a check fails: no', startedAtMs: 7 },
   ])
   script.pass(1)

@@ -515,7 +515,7 @@ test('scaling - a drained replica stops although it is the last ready one', () =
   script.list(1, 'failing')
   script.scale(2, [1])
   script.end(2)
-  expect([script.take(), script.views.describe(() => undefined).at(-1)]).toMatchObject([
+  expect([script.take(), script.views.describe(() => 0).at(-1)]).toMatchObject([
     ['drain 2'],
     { state: 'drained' },
   ])

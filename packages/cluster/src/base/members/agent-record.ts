@@ -32,6 +32,8 @@ export interface AgentRecord {
   readonly isStopped?: boolean | undefined
   /** While its program is stopped: how many replicas it would run without a target. Absent up to 0.8.0. */
   readonly ownReplicas?: number | undefined
+  /** The resident memory of each replica in bytes, by its `pid`. Absent up to 0.8.0, on Windows, and before the first sample. */
+  readonly memoryByPid?: Readonly<Record<string, number>> | undefined
 }
 
 /** The record with the part that a status leaves out. */
@@ -86,7 +88,7 @@ export function decodeAgentRecord(data: Uint8Array | null): StoredAgent | undefi
 
 function agentOf(value: Readonly<Record<string, unknown>>): StoredAgent | undefined {
   const { host, pid, capacity, nodes, copies, furtherNodes, runsService, health, onlyServes } = value
-  const { rollsBack, rollout, isStopped, ownReplicas, reports, listen } = value
+  const { rollsBack, rollout, isStopped, ownReplicas, reports, listen, memoryByPid } = value
   const isAgent =
     typeof host === 'string' &&
     isCount(pid) &&
@@ -104,6 +106,7 @@ function agentOf(value: Readonly<Record<string, unknown>>): StoredAgent | undefi
     ...(isCount(ownReplicas) && { ownReplicas }),
     ...(onlyServes === true && { onlyServes }),
     ...(reports !== undefined && { reports: decodeReports(reports) }),
+    ...(isCounts(memoryByPid) && { memoryByPid }),
     ...(isListen(listen) && { listen }),
     ...(Array.isArray(furtherNodes) && { furtherNodes: furtherNodes.filter(isFurtherNode) }),
   }
@@ -113,12 +116,12 @@ function agentOf(value: Readonly<Record<string, unknown>>): StoredAgent | undefi
 function isCopy(value: unknown): value is CopyInfo {
   if (!isRecord(value)) return false
   const { name, place, state, isNode, restarts, pid = 0, port = 0, startedAtMs = 0, problem = '' } = value
-  const { leads = [], childPids = [], memoryBytes = 0, lastCrash } = value
+  const { leads = [], childPids = [], lastCrash } = value
   return (
     Array.isArray(childPids) &&
     Array.isArray(leads) &&
     [name, problem, ...leads].every(isText) &&
-    [place, restarts, pid, port, memoryBytes, ...childPids].every(isCount) &&
+    [place, restarts, pid, port, ...childPids].every(isCount) &&
     (lastCrash === undefined || isCrash(lastCrash)) &&
     typeof startedAtMs === 'number' &&
     typeof isNode === 'boolean' &&
@@ -129,6 +132,10 @@ function isCopy(value: unknown): value is CopyInfo {
 
 function isCrash(value: unknown): boolean {
   return isRecord(value) && Number.isFinite(value['atMs']) && isText(value['cause'])
+}
+
+function isCounts(value: unknown): value is Readonly<Record<string, number>> {
+  return isRecord(value) && Object.values(value).every(isCount)
 }
 
 function isListen(value: unknown): value is Endpoint {

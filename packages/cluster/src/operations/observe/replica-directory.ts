@@ -13,6 +13,7 @@ export interface NamedReplica {
   readonly program: string | null
   readonly host: string
   readonly copy: CopyInfo
+  readonly memoryBytes: number | undefined
 }
 
 /** Matches a whole node ID or `host:pid`, without the punctuation after it. */
@@ -30,13 +31,14 @@ export class ReplicaDirectory {
   constructor({ agents, workers }: Pick<ClusterStatus, 'agents' | 'workers'>) {
     this.replicas = agents
       .filter(({ program, runsService }) => program !== undefined || runsService === true)
-      .flatMap(({ program = null, host, copies = [] }) =>
+      .flatMap(({ program = null, host, copies = [], memoryByPid }) =>
         copies.map(copy => ({
           name: replicaName(program, copy.place, host),
           shortName: replicaName(program, copy.place),
           program,
           host,
           copy,
+          memoryBytes: copy.pid === undefined ? undefined : memoryByPid?.[copy.pid],
         })),
       )
       .sort(

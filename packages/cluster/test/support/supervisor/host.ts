@@ -149,7 +149,7 @@ export class Host {
   describe(): ListedAgent {
     const views = this.#views
     const { name, world } = this
-    const record = { host: name, pid: 1, capacity: 1, nodes: [], copies: views.describe(() => undefined) }
+    const record = { host: name, pid: 1, capacity: 1, nodes: [], copies: views.describe(() => 0) }
     return completeAgent({
       ...record,
       agentId: name,

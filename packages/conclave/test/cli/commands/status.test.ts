@@ -34,12 +34,11 @@ const replica = (place: number, more = {}) => ({
   port: 61_000 + place,
   restarts: 0,
   startedAtMs: NOW_MS - 3_500_000,
-  memoryBytes: 2 ** 30,
   release: { folder: 'v1' },
   ...more,
 })
 const shop = (copies: object[], program = {}, host = 'a') => ({
-  agents: [{ program: 'shop', host, runsService: true, copies }],
+  agents: [{ program: 'shop', host, runsService: true, copies, memoryByPid: { 100: 2 ** 30, 101: 2 ** 30 } }],
   programs: [{ name: 'shop', target: null, ready: copies.length, desired: copies.length, ...program }],
 })
 const ELECTION = {

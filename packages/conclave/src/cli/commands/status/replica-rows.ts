@@ -79,7 +79,7 @@ export function replicaRowsOf(status: ObservedStatus, directory: ReplicaDirector
       uptimeMs: copy.startedAtMs && Math.max(0, nowMs - copy.startedAtMs),
       restarts: copy.restarts,
       crashedAgoMs: copy.lastCrash && Math.max(0, nowMs - copy.lastCrash.atMs),
-      memoryBytes: copy.memoryBytes,
+      memoryBytes: replica.memoryBytes,
     }
   })
 
