@@ -31,19 +31,38 @@ export function limitsOf({ signal, timeoutMs }: WaitOptions): WaitOptions {
  *
  * @internal
  */
-export async function limited<T>(
+export function limited<T>(
   clock: Clock,
   what: string,
   options: WaitOptions,
   wait: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
+  return limitedByListener(clock, what, options, onGiveUp => wait(signalOf(onGiveUp)))
+}
+
+/** Takes the one listener for the end of a wait, and calls it at once if the caller has already given up. */
+export type OnGiveUp = (listener: (reason: Error) => void) => void
+
+export function signalOf(onGiveUp: OnGiveUp): AbortSignal {
+  const controller = new AbortController()
+  onGiveUp(reason => controller.abort(reason))
+  return controller.signal
+}
+
+/** Like `limited`, but without an `AbortSignal`, which costs more than the rest of a batched call. */
+export async function limitedByListener<T>(
+  clock: Clock,
+  what: string,
+  options: WaitOptions,
+  wait: (onGiveUp: OnGiveUp) => Promise<T>,
+): Promise<T> {
   checkOptions(what, options, WAIT_OPTIONS)
   const { signal, timeoutMs } = options
-  const controller = new AbortController()
+  let listener: ((reason: Error) => void) | undefined
   let errorOf: ((outcome: Outcome) => Error) | undefined
   const end = (errorOfEnd: (outcome: Outcome) => Error): void => {
     errorOf ??= errorOfEnd
-    controller.abort(errorOf('not-applied'))
+    listener?.(errorOf('not-applied'))
   }
   const onAbort = (): void =>
     end(outcome => new AbortedError({ operation: what, outcome, cause: signal?.reason as unknown }))
@@ -54,7 +73,10 @@ export async function limited<T>(
       ? undefined
       : clock.setTimer(timeoutMs, () => end(outcome => new TimeoutError(what, timeoutMs, outcome)))
   try {
-    return await wait(controller.signal)
+    return await wait(given => {
+      listener = given
+      if (errorOf !== undefined) given(errorOf('not-applied'))
+    })
   } catch (error) {
     throw errorOf?.(error instanceof ConclaveError ? error.outcome : 'not-applied') ?? error
   } finally {

@@ -1,7 +1,7 @@
-import { isTransient, outsideRequests, shutdownOf, type ZooKeeper } from '@conclave/client'
+import { AbortedError, isTransient, outsideRequests, shutdownOf, type ZooKeeper } from '@conclave/client'
 import { deferred, sleep, type Deferred } from '@conclave/core'
 import { untilAnswered } from '../until-answered.ts'
-import { orGivenUp } from '../wait.ts'
+import type { OnGiveUp } from '../wait.ts'
 import type { Lanes } from './lanes.ts'
 import { LogWriter } from './log-writer.ts'
 import { topicError } from './topic-error.ts'
@@ -40,8 +40,7 @@ export class Publisher {
     this.#writer = new LogWriter(zk, name)
   }
 
-  async publish(json: string, check: () => unknown, signal: AbortSignal): Promise<void> {
-    signal.throwIfAborted()
+  async publish(json: string, check: () => unknown, onGiveUp: OnGiveUp): Promise<void> {
     const bytes = Buffer.byteLength(json)
     const cost = Math.max(bytes, MIN_PENDING_COST)
     if (bytes > MAX_MESSAGE_BYTES)
@@ -64,13 +63,19 @@ export class Publisher {
       message.state = 'queued'
       this.#wake()
     }
-    if (checked instanceof Promise) checked.then(queue, message.done.reject)
+    const withdraw = (cause: unknown): void => {
+      this.#pending.delete(message)
+      message.done.reject(message.state === 'sent' ? new AbortedError({ outcome: 'unknown', cause }) : cause)
+      // A message that is still being checked holds up the later messages.
+      this.#wake()
+    }
+    onGiveUp(withdraw)
+    if (checked instanceof Promise) checked.then(queue, withdraw)
     else queue()
     try {
-      await orGivenUp(message.done.promise, signal, () => message.state === 'sent')
+      await message.done.promise
     } finally {
       this.#pendingBytes -= cost
-      if (this.#pending.delete(message)) this.#wake()
     }
   }
 

@@ -1,7 +1,7 @@
-import { checkDuration, NoAuthError, type ZooKeeper } from '@conclave/client'
+import { checkDuration, NoAuthError, sheddable, type ZooKeeper } from '@conclave/client'
 import { checkOptions, codeOf, UsageError, type OptionNames } from '@conclave/core'
 import type { StandardSchemaV1 } from '../config/standard-schema.ts'
-import { limitedCall, WAIT_OPTIONS, type WaitOptions } from '../wait.ts'
+import { limitedByListener, signalOf, WAIT_OPTIONS, type OnGiveUp, type WaitOptions } from '../wait.ts'
 import { Lanes } from './lanes.ts'
 import { encodeMessage, parseMessage } from './messages.ts'
 import { Publisher } from './publisher.ts'
@@ -63,7 +63,9 @@ export class Topic<Message = unknown, Input = Message> {
     checkOptions('publish', options, WAIT_OPTIONS)
     const json = encodeMessage(this.name, message)
     const check = (): unknown => this.#schema && this.#parse(JSON.parse(json))
-    await this.#call('publishing', options, ({ publisher }, signal) => publisher.publish(json, check, signal))
+    await this.#call('publishing', options, ({ publisher }, onGiveUp) =>
+      publisher.publish(json, check, onGiveUp),
+    )
   }
 
   /**
@@ -78,7 +80,7 @@ export class Topic<Message = unknown, Input = Message> {
         'subscribe needs the option onMissed, a function that runs after messages were missed',
       )
     checkOptions('subscribe', options, SUBSCRIBE_OPTIONS)
-    return this.#call('subscribing', options, async ({ lanes, meter }, signal) => {
+    return this.#call('subscribing', options, async ({ lanes, meter }, onGiveUp) => {
       const subscriber = new Subscriber(this.#zk, this.name, {
         signal: options.signal,
         lanes,
@@ -88,7 +90,7 @@ export class Topic<Message = unknown, Input = Message> {
         onMissed: missed => options.onMissed(missed),
         onLive: isLive => options.onLive?.(isLive),
       })
-      await subscriber.start(signal)
+      await subscriber.start(signalOf(onGiveUp))
       return subscriber
     })
   }
@@ -100,13 +102,16 @@ export class Topic<Message = unknown, Input = Message> {
   async #call<Result>(
     action: string,
     { signal, timeoutMs = DEFAULT_TIMEOUT_MS }: WaitOptions,
-    run: (channel: Channel, signal: AbortSignal) => Promise<Result>,
+    run: (channel: Channel, onGiveUp: OnGiveUp) => Promise<Result>,
   ): Promise<Result> {
     const [zk, name] = [this.#zk, this.name]
     checkDuration('timeoutMs', timeoutMs)
+    const what = `${action} to topic '${name}'`
     try {
-      return await limitedCall(zk, `${action} to topic '${name}'`, { signal, timeoutMs }, own =>
-        run(channelOf(zk, name), own),
+      return await sheddable(zk, { what, signal }, own =>
+        limitedByListener(zk.platform.clock, what, { signal: own, timeoutMs }, onGiveUp =>
+          run(channelOf(zk, name), onGiveUp),
+        ),
       )
     } catch (error) {
       // Forget the name, so that a program with a topic per entity does not leak memory.
