@@ -18,8 +18,9 @@ const BATCHES_PER_SECOND = 200
 const BYTES_PER_SECOND = 4 << 20
 const MAX_BURST_MS = 100
 const MAX_PAUSE_MS = 500
-/** Each further subscriber lengthens everyone's read interval by a millisecond, which caps the server's load. */
+/** Each further subscriber lengthens everyone's read interval, which caps the server's load. */
 const UNTHROTTLED_SUBSCRIBERS = 20
+const INTERVAL_MS_PER_SUBSCRIBER = 1.5
 
 export const MIN_READ_BYTES: number = MAX_MESSAGE_BYTES
 const MAX_READ_BYTES = 256 << 10
@@ -70,6 +71,12 @@ export function isTrimDue(number: number, bytes: number): boolean {
   return (number + 1) % TRIM_BATCHES === 0 || bytes > MAX_UNTRIMMED_BATCH_BYTES
 }
 
+/** How many of the oldest batches a trim reads: twice as many as it would delete if all had the same size. */
+export function batchesToTrim({ first, end, bytes }: TopicRecord, maxBytes: number): number {
+  const excess = Math.max(0, bytes - maxBytes)
+  return excess === 0 ? 0 : Math.ceil((end - first) * Math.min(1, (2 * excess) / bytes))
+}
+
 /** The budget for measured batches. It leaves room for what each topic can gain between two trims. */
 export function budgetFor(topics: number): number {
   return MAX_TOTAL_BYTES - Math.min(topics, MAX_TOPICS) * TRIM_BATCHES * MAX_UNTRIMMED_BATCH_BYTES
@@ -94,7 +101,8 @@ export function nextWriteAtMs(lastDueMs: number, batches: number, bytes: number,
 
 /** The shortest interval between a subscriber's polls. A slow reply lengthens it, so a busy server gets fewer reads. */
 export function pollIntervalMs(subscribers: number, roundTripMs: number): number {
-  return Math.min(Math.max(subscribers - UNTHROTTLED_SUBSCRIBERS, 2 * roundTripMs), MAX_PAUSE_MS)
+  const throttleMs = (subscribers - UNTHROTTLED_SUBSCRIBERS) * INTERVAL_MS_PER_SUBSCRIBER
+  return Math.min(Math.max(throttleMs, 2 * roundTripMs), MAX_PAUSE_MS)
 }
 
 /** The size limit of the next read, after a reply of `bytes` has taken `tookMs`. */

@@ -5,7 +5,7 @@ import { codeOf } from '@conclave/core'
 import { readAll, readTopic, readTopics, type StoredTopic } from './read-topics.ts'
 import { decodeEntry, encodeTopicRecord, entryPath, pathOf, RECORD, type LogEntry } from './topic-format.ts'
 import { remove } from './topic-lifecycle.ts'
-import { costOf, MAX_TOPIC_BYTES, sizeCapOf, TRIM_BATCHES } from './topic-rules.ts'
+import { batchesToTrim, costOf, MAX_TOPIC_BYTES, sizeCapOf, TRIM_BATCHES } from './topic-rules.ts'
 
 /** Measures this topic's new batches, and trims it. Above the total limit, it then trims the largest topics. */
 export async function trimTopics(zk: ZooKeeper, name: string): Promise<void> {
@@ -49,7 +49,12 @@ async function trimOnce(
   let { first } = record
   let bytes = added.reduce((sum, entry) => sum + costOf(entry), record.bytes)
   const deletes: TransactionOp[] = []
-  for (const entry of bytes > maxBytes ? await readEntries(zk, name, first, end) : []) {
+  for (const entry of await readEntries(
+    zk,
+    name,
+    first,
+    first + batchesToTrim({ first, end, bytes }, maxBytes),
+  )) {
     deletes.push({ op: 'delete', path: entryPath(name, first++) })
     if (entry.large !== undefined) deletes.push({ op: 'delete', path: pathOf(name, 'large', entry.large) })
     bytes -= costOf(entry)

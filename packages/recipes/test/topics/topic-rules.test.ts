@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import {
+  batchesToTrim,
   budgetFor,
   continues,
   endOf,
@@ -39,6 +40,11 @@ test('topic rules - only a total above the budget caps the topics', () => {
 
 test('topic rules - other publishers, many subscribers and slow links throttle a client', () => {
   expect([1, 10, 1_000].map(batches => nextWriteAtMs(0, batches, 100, 0))).toEqual([5, 50, 500])
-  expect([20, 100, 5_000].map(subscribers => pollIntervalMs(subscribers, 1))).toEqual([2, 80, 500])
+  expect([20, 100, 5_000].map(subscribers => pollIntervalMs(subscribers, 1))).toEqual([2, 120, 500])
   expect([1, 50, 260].map(tookMs => readLimitAfter(65_536, tookMs) / 1_024)).toEqual([256, 128, 64])
+})
+
+test('trim - it reads no batch within the limit, at least one above it, and none beyond the end', () => {
+  const record = { first: 100, end: 200, bytes: 1_000 }
+  expect([1_000, 999, 900, 0].map(maxBytes => batchesToTrim(record, maxBytes))).toEqual([0, 1, 20, 100])
 })
