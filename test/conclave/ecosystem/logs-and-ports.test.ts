@@ -126,6 +126,20 @@ test('ports - a restart warns of the port that it closes, and a collision names 
   )
 })
 
+test('standard input - an app that exits at its end gets advice, and the advice helps', async () => {
+  const { ok, run } = openHome({
+    'shop/watcher.js': "process.stdin.on('end', () => process.exit()).resume()",
+    [FILE]: fileOf(
+      { name: 'ended', script: 'watcher.js' },
+      { name: 'open', script: 'watcher.js', conclave: { openStdin: true } },
+    ),
+  })
+  const { stderr } = await run(UP)
+  expect(stderr).toMatch(/ended has not started.*add conclave: \{ openStdin: true \}/)
+  expect(stderr).not.toContain('open has not started')
+  expect((await ok('logs --name open')).stdout).not.toContain('exit code')
+})
+
 test('restart delay - an hourly job starts, restarts and scales without a failure', async () => {
   const { ok, run, path } = openHome({
     'shop/job.js': "require('fs').appendFileSync('runs', 'x')",

@@ -16,12 +16,8 @@ async function reportOf(stage: Stage, app: object, script: string): Promise<stri
 
 const INPUT = "console.log('report:', require('fs').fstatSync(0).isCharacterDevice() ? 'ended' : 'open')"
 
-program('has a standard input in fork mode', { old: 'ended', today: 'open' }, stage =>
+program('reads its standard input to the end in fork mode', { both: 'ended' }, stage =>
   reportOf(stage, {}, INPUT),
-)
-
-program('has no standard input behind a redirection', { both: 'ended' }, stage =>
-  reportOf(stage, { name: 'app', script: 'node app.cjs < /dev/null' }, INPUT),
 )
 
 program('has a key in camel case', { old: 'undefined', today: 'function' }, stage =>

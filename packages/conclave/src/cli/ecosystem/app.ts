@@ -12,7 +12,7 @@ import { commandOf, type AppCommand } from './app-command.ts'
 import { Fields } from './app-fields.ts'
 import { logSettingsOf } from './app-logs.ts'
 import { watchSettingsOf, type WatchSettings } from './app-watch.ts'
-import { ownSettingsOf } from './own-settings.ts'
+import { hasOpenInput, ownSettingsOf } from './own-settings.ts'
 
 const DEFAULT_READY_TIMEOUT_MS = 3_000
 const DEFAULT_START_TIMEOUT_MS = 30_000
@@ -147,8 +147,7 @@ export function appOf(
       readyTimeoutMs:
         waitsForReady && canSendReady ? (listenTimeoutMs ?? DEFAULT_READY_TIMEOUT_MS) : undefined,
       stopsByMessage: stopsByMessage && canSendReady,
-      // Tools in watch mode exit at the end of their input, and pm2's fork mode never ends it.
-      hasOpenInput: !isCluster,
+      hasOpenInput: hasOpenInput(fields),
       restartDelayMs: fields.leniently(() => fields.milliseconds('restart_delay')) || undefined,
     },
     settings: {

@@ -1,4 +1,4 @@
-// The key `conclave` of an app. Its keys are flags of `up`, and the parsers of those flags read their values.
+// The key `conclave` of an app. Its keys are flags of `up`, except `openStdin`, and the parsers of those flags read their values.
 
 import { messageOf } from '@conclave/core'
 import type { Option } from 'commander'
@@ -25,6 +25,15 @@ const NAMES: readonly (keyof ProgramValues)[] = [
   'rollback',
 ]
 
+const OPEN_STDIN = 'openStdin'
+
+/** pm2 never ends an app's standard input. Here that is an option, because an app that reads its whole input would hang. */
+export function hasOpenInput(app: Fields): boolean {
+  const value = entriesOf(app).find(({ name }) => name === OPEN_STDIN)?.value ?? false
+  if (typeof value !== 'boolean') throw app.error(`conclave.${OPEN_STDIN} must be true or false`)
+  return value
+}
+
 /** Whether a flag of `up` belongs under the key `conclave`. */
 export function isOwnSetting(option: Option): boolean {
   return NAMES.includes(option.attributeName() as keyof ProgramValues)
@@ -32,10 +41,11 @@ export function isOwnSetting(option: Option): boolean {
 
 /** Throws `UsageError`, also for an unknown key, because ignoring a misspelt check would change what runs. */
 export function ownSettingsOf(app: Fields, flags: readonly Option[]): Partial<ProgramValues> {
-  const settings = Object.entries(app.record('conclave') ?? {}).flatMap(([key, value]) => {
-    const name = key.replace(/[-_](\w)/g, (_, letter: string) => letter.toUpperCase())
+  const settings = entriesOf(app).flatMap(({ key, name, value }) => {
+    if (name === OPEN_STDIN) return []
     const flag = flags.find(each => isOwnSetting(each) && each.attributeName() === name)
-    if (flag === undefined) throw app.error(`conclave.${key} is unknown; the keys are ${NAMES.join(', ')}`)
+    if (flag === undefined)
+      throw app.error(`conclave.${key} is unknown; the keys are ${[...NAMES, OPEN_STDIN].join(', ')}`)
     try {
       return value === null ? [] : [[name, parse(flag, value)] as const]
     } catch (error) {
@@ -43,6 +53,14 @@ export function ownSettingsOf(app: Fields, flags: readonly Option[]): Partial<Pr
     }
   })
   return Object.fromEntries(settings)
+}
+
+function entriesOf(app: Fields): readonly { key: string; name: string; value: unknown }[] {
+  return Object.entries(app.record('conclave') ?? {}).map(([key, value]) => ({
+    key,
+    name: key.replace(/[-_](\w)/g, (_, letter: string) => letter.toUpperCase()),
+    value,
+  }))
 }
 
 function parse(flag: Option, value: unknown): unknown {

@@ -373,7 +373,9 @@ const SHAPES: readonly (readonly [
   ],
   [
     'zeros, which pm2 takes for its defaults',
-    ...app('kill_timeout: 0, wait_ready: true, listen_timeout: 0, restart_delay: 0'),
+    ...app(
+      'kill_timeout: 0, wait_ready: true, listen_timeout: 0, restart_delay: 0, conclave: { open_stdin: true }',
+    ),
     [{ drainTimeout: 1_600, readyTimeoutMs: 3_000, hasOpenInput: true }],
   ],
   [

@@ -13,10 +13,11 @@ import { CONNECT_VARIABLE } from '../../../api/settings.ts'
 import { FAILURE_LINES, type LocalPresence } from '../../agents/local-presence.ts'
 import type { ProgramOutput } from '../../agents/program-output.ts'
 import type { PlannedApp } from '../../ecosystem/planned-app.ts'
+import { ENDED_INPUT_ADVICE } from '../../ecosystem/differences.ts'
 import { withFixedSettings } from '../../ecosystem/file-changes.ts'
 import { verboseLogger } from '../../input/options.ts'
 import { agentOptionsOf } from '../../input/program-values.ts'
-import { count, say } from '../../terminal/output.ts'
+import { count, say, sayAt } from '../../terminal/output.ts'
 import { describeCollision } from './port-collision.ts'
 import { appWording, tellIfIdle, tellOfReplicas } from './tell-of-replicas.ts'
 import { untilReady, type NotReady } from './until-ready.ts'
@@ -44,6 +45,7 @@ export class AppRun {
   #startedAtMs = 0
   /** Why the stable port cannot listen. */
   #portProblem: string | undefined
+  #inputAdvice: string | undefined
 
   private constructor(app: PlannedApp, local: LocalCluster, output: ProgramOutput, context: UpContext) {
     this.app = app
@@ -117,6 +119,9 @@ export class AppRun {
     this.#startedAtMs = nodeClock.wallMs()
     this.#output.configure(logs, recipe.folder)
     tellOfReplicas(agent, appWording(name), signal)
+    agent.on('exited', ({ code, problem }) => {
+      if (code === 0 && problem !== undefined && !signal.aborted) this.#warnOfEndedInput()
+    })
     const sources = await this.#readSources()
     await startWithServer(this.local, own => agent.start(own), signal)
     tellIfIdle(agent, name)
@@ -143,7 +148,7 @@ export class AppRun {
     if (this.#portProblem !== undefined && !agent.isStopped)
       return { reason: prefix + this.#portProblem, isSlow: false }
     if (outcome === undefined) return undefined
-    const advice = describeCollision(this.app, this.lastFailure) ?? this.app.advice
+    const advice = describeCollision(this.app, this.lastFailure) ?? this.#inputAdvice ?? this.app.advice
     return {
       ...outcome,
       reason:
@@ -186,6 +191,13 @@ export class AppRun {
   close(): Promise<void> {
     this.#closed.abort()
     return this.local.close()
+  }
+
+  #warnOfEndedInput(): void {
+    const { name, recipe } = this.app
+    if (this.#inputAdvice !== undefined || recipe.conventions.hasOpenInput) return
+    this.#inputAdvice = ENDED_INPUT_ADVICE
+    sayAt('warn', `${name}: ${ENDED_INPUT_ADVICE}`)
   }
 
   async #prepareChecks({ settings, recipe }: PlannedApp): Promise<void> {
