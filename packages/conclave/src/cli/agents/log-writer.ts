@@ -123,8 +123,8 @@ async function appendTo(target: LogTarget, bytes: Buffer): Promise<void> {
   try {
     const stats = await file.stat()
     if (stats.size === 0 || stats.size + bytes.length <= maxBytes) {
-      if (stats.isFile()) await checkRoom(path, bytes.length)
-      return await file.appendFile(bytes)
+      const append = (): Promise<void> => file.appendFile(bytes)
+      return await (stats.isFile() ? withRoom(path, stats.dev, bytes.length, append) : append())
     }
   } finally {
     await file.close()
@@ -143,6 +143,25 @@ async function openCreating({ path, maxBytes, appFolder }: LogTarget): Promise<F
     if (codeOf(error) !== 'ENOENT' || isAppGone) throw error
     await mkdir(dirname(path), { recursive: true, mode: folderMode })
     return open(path, APPEND, fileMode)
+  }
+}
+
+/** The bytes of the writes in flight, by device. Otherwise several files would each count on the same free space. */
+const claimedBytes = new Map<number, number>()
+
+async function withRoom(
+  path: string,
+  device: number,
+  bytes: number,
+  write: () => Promise<void>,
+): Promise<void> {
+  const claimed = (claimedBytes.get(device) ?? 0) + bytes
+  claimedBytes.set(device, claimed)
+  try {
+    await checkRoom(path, claimed)
+    await write()
+  } finally {
+    claimedBytes.set(device, claimedBytes.get(device)! - bytes)
   }
 }
 
