@@ -38,7 +38,7 @@ export function nodeLogger(): { readonly logger?: Logger } {
 /** Writes warnings, errors and audit lines to standard error, for people. Omits warnings that repeat too often. */
 export function warningLogger({ showsTimes = false } = {}): Logger {
   // A full disk or a closed pipe must not end the node.
-  process.stderr.on('error', () => {})
+  if (process.stderr.listenerCount('error') === 0) process.stderr.on('error', () => {})
   const lines: Logger = {
     log(level, message, fields = {}) {
       if (message === AUDIT_MESSAGE) process.stderr.write(`${forOneLine(auditLineOf(fields))}\n`)
