@@ -70,10 +70,14 @@ test('apply - adds, scales, restarts and prunes, while the port stays open', { t
     expect((await ok('logs mail')).stdout).toContain('mail.0 | working')
 
     await ok('scale --name web 1')
+    await ok('scale --name old 1')
     const pruned = await ok(`restart ${home.path(FILE)} --trial 0 --prune`, '')
     expect(pruned.stderr).toContain("takes precedence over web's instances: 2")
+    expect(pruned.stderr).toContain('old keeps its scaling target, which is a problem once no host runs it')
+    await ok('scale --name old --reset')
     expect(await programs()).toEqual({ web: '1/1', paused: 'stopped', mail: '1/1' })
   })
+  expect(readFileSync(home.agentFiles('.log')[0]!, 'utf8')).not.toContain('MaxListenersExceededWarning')
   expect([failed, entries()[0].programs]).toEqual([[], ['web', 'paused', 'mail']])
 })
 
@@ -123,7 +127,8 @@ test("apply - the caller's variables reach the file, and no message or znode", {
   const { ok, run, write, agentFiles } = openHome({
     ...SOURCES,
     'shop/web.js': `if (process.env.UNREAD || process.env.VERSION === 'secret-bad') process.exit(3); ${WEB}`,
-    [FILE]: fromShell(web(port, 'shell')),
+    // The first app passes with the bad secret, because it does not read it.
+    [FILE]: fromShell(worker('mail'), web(port, 'shell')),
   })
   await ok(`${UP} --env production`, 'shop', { API_KEY: 'secret-1' })
   const named = await ok('restart --name web --trial 0', 'shop', { API_KEY: 'secret-2' })
@@ -247,7 +252,8 @@ test(
       ['first', 'own'],
       { web: '3/3', old: '2/2', mail: '1/1' },
     ])
-    await a.ok(`${APPLY} --all-hosts --prune`, 'shop', { ...operator, API_KEY: 'second' })
+    const all = await a.ok(`${APPLY} --all-hosts --prune`, 'shop', { ...operator, API_KEY: 'second' })
+    expect(all.stderr).not.toContain('stay as they are')
     await eventually(async () => expect(await programs()).toEqual({ web: '4/4', mail: '2/2' }), {
       everyMs: 500,
     })
@@ -259,6 +265,9 @@ test(
       ['second', 'edited'],
       { web: '3/3', mail: '2/2', late: '1/1' },
     ])
+    expect((await a.ok(`${APPLY} --all-hosts`, 'shop', operator)).stderr).toMatch(
+      /stay as they are, because this host's file lacks them: late on [^,;]+;/,
+    )
   },
 )
 

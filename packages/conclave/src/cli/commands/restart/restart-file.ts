@@ -134,6 +134,36 @@ async function apply<Values extends FileValues>(
     throw error
   }
   for (const session of sessions) tell(await session.call('finish'))
+  if (scope.reach === 'all hosts') describeUnreached(scope, plans).forEach(warn)
+  if (prunes) describeLeftTargets(scope, plans).forEach(warn)
+}
+
+/** Another host applies its file only for the apps of this host's file. Its other programs may or may not belong to that file. */
+function describeUnreached({ status: { agents }, entries }: Scope, plans: readonly FilePlan[]): string[] {
+  const names = new Set<string | undefined>(plans.flatMap(({ apps }) => apps.map(({ name }) => name)))
+  const removed = new Set(plans.flatMap(plan => plan.removed))
+  const isReached = ({ host, pid }: (typeof agents)[number]): boolean =>
+    agents.some(each => each.host === host && each.pid === pid && names.has(each.program))
+  const unreached = agents.flatMap(agent => {
+    const { program, host } = agent
+    if (program === undefined || names.has(program) || entries.some(entry => isAgentOf(entry, agent)))
+      return []
+    return removed.has(program) && isReached(agent) ? [] : `${program} on ${host}`
+  })
+  if (unreached.length === 0) return []
+  return [
+    `these programs stay as they are, because this host's file lacks them: ${unreached.join(', ')}; if they come from that file, run this command on their hosts too`,
+  ]
+}
+
+function describeLeftTargets({ status: { programs = [] } }: Scope, plans: readonly FilePlan[]): string[] {
+  return plans
+    .flatMap(({ removed }) => removed)
+    .filter(name => programs.some(each => each.name === name && each.target))
+    .map(
+      name =>
+        `${name} keeps its scaling target, which is a problem once no host runs it; 'conclave scale --name ${name} --reset' removes the target`,
+    )
 }
 
 /** Only a restart can bake. Throws `UsageError` for a running app that would get a new agent instead, and warns of each added app. */

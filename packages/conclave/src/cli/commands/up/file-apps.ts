@@ -36,7 +36,7 @@ type ReadOptions = Parameters<RecipeSource['read']>[0]
 
 export class FileApps implements AsyncDisposable {
   readonly parts: FileParts
-  /** What earlier callers have laid over the agent's variables. */
+  /** What earlier callers have laid over the agent's variables, if all their restarts have passed. */
   variables: Variables = {}
   /** The variables of the caller on this host that is applying the file. They include `variables`. */
   staged: Variables | undefined
@@ -270,7 +270,6 @@ export class FileApps implements AsyncDisposable {
     if (run === undefined || next === undefined) return
     void run.adopt(isCommitted ? next : run.app)
     if (!isCommitted) return
-    this.variables = staged ?? this.variables
     this.#publish()
     if (order?.prunes !== true || staged !== undefined) return
     const { kept, replaced, removed } = changes!

@@ -80,16 +80,11 @@ export function fileServiceOf(apps: FileApps, closed: AbortSignal): FileService 
       }
     },
 
-    async start() {
-      const { changes, prunes, variables } = planned!
-      const outcome = await apps.start(changes, prunes)
-      if (outcome.failures.length === 0 && changes.added.length + changes.replaced.length > 0)
-        apps.variables = variables
-      return outcome
-    },
+    start: () => apps.start(planned!.changes, planned!.prunes),
 
     async finish() {
-      const { changes, prunes, before } = planned!
+      const { changes, prunes, before, variables } = planned!
+      apps.variables = variables
       const scaled = apps.runs.filter(({ app }) =>
         before.some(({ name, settings }) => name === app.name && settings.nodes !== app.settings.nodes),
       )
