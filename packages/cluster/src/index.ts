@@ -188,6 +188,7 @@ export {
 } from './operations/problems/problem.ts'
 export {
   ReplicaDirectory,
+  withNamedProblem,
   withNumberedReplicas,
   withReplicaNames,
   type NamedReplica,

@@ -102,6 +102,12 @@ export const Program = z.object({
   ),
   warning: z.string().optional().describe('Describes requests or tasks that mostly fail.'),
   addresses: z.array(z.string()).readonly().optional().describe('The URLs of up to 20 stable ports.'),
+  allProblems: z
+    .string()
+    .optional()
+    .describe(
+      'Like `problem`, but for up to 20 hosts instead of the first. Absent unless several hosts have a problem.',
+    ),
 })
 export type Program = z.infer<typeof Program>
 

@@ -139,7 +139,7 @@ const program = only<ProgramView>(
     'copies',
     'events',
   ],
-  { lastFailure: hidden, namedFailure: hidden, problem: hidden },
+  { lastFailure: hidden, namedFailure: hidden, problem: hidden, allProblems: hidden },
 )
 
 const clusterView: View = only<ClusterView>(

@@ -1,4 +1,4 @@
-import { withNumberedReplicas, withReplicaNames } from '@conclave/cluster'
+import { withNamedProblem, withReplicaNames } from '@conclave/cluster'
 import type { Trouble } from '../contract/troubles.ts'
 import { applicationTroubles } from './application-troubles.ts'
 import type { Facts } from './facts.ts'
@@ -10,10 +10,7 @@ export function nameTroubles(troubles: readonly Trouble[], facts: Facts): Troubl
     withReplicaNames(text, alias =>
       Object.hasOwn(replicaNames, alias) ? replicaNames[alias]!.name : undefined,
     )
-  const programs = facts.programs?.map(program => ({
-    ...program,
-    problem: program.problem && withNumberedReplicas(program.name, program.problem),
-  }))
+  const programs = facts.programs?.map(withNamedProblem)
   const ofPrograms = [applicationTroubles({ ...facts, programs }) ?? []].flat()
   return troubles.map(trouble => {
     const source = ofPrograms.find(({ kind }) => kind === trouble.kind) ?? trouble

@@ -39,12 +39,16 @@ export interface ProgramInfo extends ProgramHealth {
   readonly warning?: string | undefined
   /** The URLs of up to 20 stable ports. Absent if there are none, and under agents or hubs up to 0.8.0. */
   readonly addresses?: readonly string[] | undefined
+  /** Like `problem`, but for up to 20 hosts instead of the first. Absent unless several hosts have a problem. */
+  readonly allProblems?: string | undefined
 }
+
+type Problems = Pick<ProgramInfo, 'problem' | 'allProblems'>
 
 const MAX_NOT_READY = 20
 const MAX_RELEASES = 20
 const MAX_ADDRESSES = 20
-/** A program's problem quotes the problems of this many hosts, and only names the further hosts. */
+/** `allProblems` quotes the problems of this many hosts, and only names the further hosts. */
 const MAX_QUOTED_HOSTS = 3
 const MAX_NAMED_HOSTS = 20
 
@@ -71,7 +75,7 @@ export function programsOf(
       target,
       queues: record?.serves?.queues,
       ...total,
-      problem: total.problem ?? outageOf(total, own),
+      ...(total.problem === undefined && outageOf(total, own)),
       ...(addresses.length > 0 && { addresses }),
       ...(notReady.length > 0 && { notReady }),
       ...(releases.length > 0 && { releases }),
@@ -97,6 +101,7 @@ function stoppedState(agents: readonly ListedAgent[]): Partial<ProgramInfo> {
     isStopped: true,
     desired: 0,
     addresses: undefined,
+    allProblems: undefined,
     traffic: undefined,
     warning: undefined,
     // The agents sample the usage only every few seconds.
@@ -131,9 +136,9 @@ function notReadyOf(agents: readonly ListedAgent[]): NonNullable<ProgramInfo['no
 }
 
 /** An agent waits before it reports a shortfall, but a program whose replicas are all unready is a problem at once. */
-function outageOf({ desired, ready }: ProgramHealth, agents: readonly ListedAgent[]): string | undefined {
+function outageOf({ desired, ready }: ProgramHealth, agents: readonly ListedAgent[]): Problems | undefined {
   if (desired === 0 || ready > 0) return undefined
-  return joinProblems(
+  return problemsOf(
     agents.map(({ host, copies }) => {
       const first = copies.find(copy => replicaConditionOf(copy) === 'unready')
       return { host, problem: first && `replica ${first.place} is unready: ${first.problem}` }
@@ -141,17 +146,16 @@ function outageOf({ desired, ready }: ProgramHealth, agents: readonly ListedAgen
   )
 }
 
-/** Names each host that has a problem. */
-function joinProblems(
+/** `problem` names only the first host, because scripts read it. */
+function problemsOf(
   hosts: readonly { readonly host: string; readonly problem?: string | undefined }[],
-): string | undefined {
+): Problems {
   const failing = hosts.filter(({ problem }) => problem !== undefined)
-  if (failing.length === 0) return undefined
   const quoted = failing.slice(0, MAX_QUOTED_HOSTS).map(({ host, problem }) => `on ${host}, ${problem}`)
   const named = failing.slice(MAX_QUOTED_HOSTS, MAX_NAMED_HOSTS).map(({ host }) => host)
   const more = failing.length > MAX_NAMED_HOSTS ? ` and ${failing.length - MAX_NAMED_HOSTS} more` : ''
   const rest = named.length === 0 ? [] : [`it also has problems on ${named.join(', ')}${more}`]
-  return [...quoted, ...rest].join('; ')
+  return { problem: quoted[0], ...(failing.length > 1 && { allProblems: [...quoted, ...rest].join('; ') }) }
 }
 
 /** A port that listens on all interfaces gets the name of its host. A host without replicas has closed its port. */
@@ -164,7 +168,11 @@ function addressesOf(agents: readonly ListedAgent[]): readonly string[] {
   return [...new Set(urls)].sort().slice(0, MAX_ADDRESSES)
 }
 
-function totalOf(agents: readonly ListedAgent[], min: number, drained: readonly string[]): ProgramHealth {
+function totalOf(
+  agents: readonly ListedAgent[],
+  min: number,
+  drained: readonly string[],
+): ProgramHealth & Problems {
   const hosts = agents.map(({ host, health, copies }) => ({ ...(health ?? estimateHealth(copies)), host }))
   const sum = (field: Exclude<keyof ProgramHealth, 'lastFailure' | 'problem' | 'unreachable'>): number =>
     hosts.reduce((total, each) => total + (each[field] ?? 0), 0)
@@ -179,7 +187,7 @@ function totalOf(agents: readonly ListedAgent[], min: number, drained: readonly 
     failures: sum('failures'),
     ...(hosts.some(({ cpu }) => cpu !== undefined) && { memoryBytes: sum('memoryBytes'), cpu: sum('cpu') }),
     lastFailure: failed && `on ${failed.host}, ${failed.lastFailure}`,
-    problem: lacksHost ? whyNoHost : joinProblems(hosts),
+    ...(lacksHost ? { problem: whyNoHost } : problemsOf(hosts)),
     ...(sum('waiting') > 0 && { waiting: sum('waiting') }),
     ...(unreachable !== undefined && { unreachable }),
   }

@@ -2,6 +2,7 @@
 
 import { replicaName } from '@conclave/core'
 import type { CopyInfo } from '../../base/members/agent-record.ts'
+import type { ProgramInfo } from '../fleet/programs.ts'
 import type { ClusterStatus } from './status.ts'
 
 /** A replica of a program that has a name or runs a command. @internal */
@@ -98,6 +99,14 @@ export function withNumberedReplicas(program: string | null, message: string): s
   return message.replace(NUMBERED_REPLICA, (_match, host: string, place: string) =>
     replicaName(program, Number(place), host),
   )
+}
+
+/** Rewrites a program's `problem` for people: it covers all hosts, and names the replicas. @internal */
+export function withNamedProblem<Program extends Pick<ProgramInfo, 'name' | 'problem' | 'allProblems'>>(
+  program: Program,
+): Program {
+  const { name, problem, allProblems = problem } = program
+  return { ...program, problem: allProblems && withNumberedReplicas(name, allProblems) }
 }
 
 /** Orders `host-2` before `host-10`. */

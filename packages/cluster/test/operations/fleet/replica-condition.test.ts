@@ -42,15 +42,17 @@ function programOn(hosts: number, moreOf: (host: number) => object) {
   return programsOf(agents, { target: null, drained: [] }, new Map())[0]!
 }
 
-test('programs - a problem names each host that has one, up to a limit', () => {
+test('programs - problem names the first host, and allProblems names each host up to a limit', () => {
   const problemOn = (hosts: number) =>
-    programOn(hosts, host => ({ health: { problem: host === 1 ? undefined : 'x' } })).problem
-  expect(problemOn(2)).toBe('on h0, x')
-  expect(problemOn(6)).toBe('on h0, x; on h2, x; on h3, x; it also has problems on h4, h5')
-  expect(problemOn(100)).toMatch(/, h20 and 79 more$/)
-  expect(programOn(2, () => ({ copies: [{ ...UNREADY, place: 0 }] })).problem).toBe(
-    'on h0, replica 0 is unready: no database; on h1, replica 0 is unready: no database',
-  )
+    programOn(hosts, host => ({ health: { problem: host === 1 ? undefined : 'x' } }))
+  expect([2, 6].map(hosts => problemOn(hosts).problem)).toEqual(['on h0, x', 'on h0, x'])
+  expect(problemOn(2)).not.toHaveProperty('allProblems')
+  expect(problemOn(6).allProblems).toBe('on h0, x; on h2, x; on h3, x; it also has problems on h4, h5')
+  expect(problemOn(100).allProblems).toMatch(/, h20 and 79 more$/)
+  expect(programOn(2, () => ({ copies: [{ ...UNREADY, place: 0 }] }))).toMatchObject({
+    problem: 'on h0, replica 0 is unready: no database',
+    allProblems: 'on h0, replica 0 is unready: no database; on h1, replica 0 is unready: no database',
+  })
 })
 
 test.each([

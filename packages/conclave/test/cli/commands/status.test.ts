@@ -93,6 +93,13 @@ test.each<[object, string[]]>([
     shop([replica(0, { state: 'starting' })], { ready: 0 }),
     ['1 warning: shop has 0 of 1 replica ready', '  warning: shop: 1 of 1 replica not ready'],
   ],
+  [
+    shop([], {
+      problem: 'on a, replica 0 fails',
+      allProblems: 'on a, replica 0 fails; on b, replica 1 fails',
+    }),
+    [expect.stringContaining('1 problem'), '  problem: shop: shop.0 on a fails; shop.1 on b fails'],
+  ],
   [shop([], { isStopped: true }), ['Healthy: shop is stopped', '']],
   [
     {},

@@ -1,4 +1,4 @@
-import { findProblems, withNumberedReplicas, type ReplicaDirectory } from '@conclave/cluster'
+import { findProblems, withNamedProblem, type ReplicaDirectory } from '@conclave/cluster'
 import { formatEndpoint } from '@conclave/core'
 import { waitsOf } from '../../connecting/live-jobs.ts'
 import { describeMixedCode } from '../../terminal/describe-code.ts'
@@ -68,10 +68,12 @@ function summaryOf(status: ObservedStatus): string {
 
 function ofPrograms(status: ObservedStatus, { replicas }: ReplicaDirectory): readonly Concern[] {
   const { programs = [] } = status
-  const reported = findProblems(status).map(({ scope, name, message, isAdvisory }) => {
-    const text = `${nameOfProgram({ name })}: ${scope === 'program' ? withNumberedReplicas(name, message) : message}`
-    return isAdvisory ? warning(text) : problem(text)
-  })
+  const reported = findProblems({ ...status, programs: programs.map(withNamedProblem) }).map(
+    ({ name, message, isAdvisory }) => {
+      const text = `${nameOfProgram({ name })}: ${message}`
+      return isAdvisory ? warning(text) : problem(text)
+    },
+  )
   // An agent reports a shortfall only after a while, but the verdict must not call it healthy meanwhile.
   const shortfalls = ownProgramsOf(status)
     .filter(each => each.problem === undefined && each.ready + (each.waiting ?? 0) < each.desired)

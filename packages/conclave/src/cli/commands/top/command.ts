@@ -79,8 +79,7 @@ Example:
 async function top(options: TopValues, command: Command): Promise<void> {
   await withCluster(options, command, async (cluster, signal) => {
     await using live = await LiveNodes.observe(cluster, signal)
-    const { findProblems, jobPhaseOf, ReplicaDirectory, withNumberedReplicas } =
-      await import('@conclave/cluster')
+    const { findProblems, jobPhaseOf, ReplicaDirectory, withNamedProblem } = await import('@conclave/cluster')
     if (options.json === true || !process.stdout.isTTY) {
       const programs = options.json === true ? [] : ownProgramsOf(live.status)
       if (live.reports.length > 0 || programs.length === 0)
@@ -110,10 +109,7 @@ async function top(options: TopValues, command: Command): Promise<void> {
         .map(report => ({ ...report, nodeId: directory.nameOf(report.nodeId) }))
       const table = formatTable(columnsOf(reports), rows, { maxWidth: process.stdout.columns })
       const notes = absencesOf(live).map(line => paint(directory.inText(line), 'bad'))
-      const programs = ownProgramsOf(status).map(program => ({
-        ...program,
-        problem: program.problem && withNumberedReplicas(program.name, program.problem),
-      }))
+      const programs = ownProgramsOf(status).map(withNamedProblem)
       const above =
         programs.length === 0
           ? []
