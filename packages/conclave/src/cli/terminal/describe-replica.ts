@@ -1,3 +1,5 @@
+import { logsJson } from '../../api/json-log.ts'
+
 /** The duty of the cluster's own leader, as opposed to the leader of one of the user's elections. */
 export const QUEUES = 'queues'
 
@@ -10,4 +12,9 @@ export function electionName(path: string): string {
 export function describeLeads(elections: readonly string[], leadsQueues: boolean): string | undefined {
   const led = [...elections.map(electionName), ...(leadsQueues ? [QUEUES] : [])]
   return led.length === 0 ? undefined : `leads ${led.join(', ')}`
+}
+
+/** Whether messages on standard error call replicas by their names. Pipes and JSON logs keep the IDs, because scripts read them. */
+export function messagesUseNames(): boolean {
+  return process.stderr.isTTY && !logsJson()
 }

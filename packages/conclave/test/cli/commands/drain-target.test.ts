@@ -32,7 +32,11 @@ test.each([
     'there is no node, replica or host shop.9 in this cluster; there are: c, a, b, shop.2, shop.0 on a,',
   ],
 ])('drain - refuses %s', (name, message) => {
-  expect(() => targetToDrain(name, status, directory)).toThrow(message)
+  expect(() => targetToDrain(name, status, directory, true)).toThrow(message)
+})
+
+test('drain - lists the IDs in a pipe', () => {
+  expect(() => targetToDrain('x', status, directory, false)).toThrow(/: c, a, b, shop\.2, a0, a1, a2, b0$/)
 })
 
 test('drain - --undo considers only drained replicas', () => {

@@ -1,6 +1,7 @@
 import type { ClusterStatus, NamedReplica, ReplicaDirectory } from '@conclave/cluster'
 import { UsageError } from '@conclave/core'
 import { listNodes } from '../../terminal/describe-code.ts'
+import { messagesUseNames } from '../../terminal/describe-replica.ts'
 
 /** What `drain` acts on. */
 export interface DrainTarget {
@@ -24,6 +25,7 @@ export function targetToDrain(
   name: string,
   { leader, workers, agents }: Members,
   directory: ReplicaDirectory,
+  usesNames: boolean = messagesUseNames(),
 ): DrainTarget {
   const ids = workers.map(({ nodeId }) => nodeId)
   ids.push(...agents.flatMap(({ copies = [] }) => copies.map(copy => copy.name)))
@@ -32,10 +34,8 @@ export function targetToDrain(
   if (ids.includes(name) || hosts.includes(name)) return { id: name }
   const target = onlyOne(name, directory.named(name))
   if (target !== undefined) return target
-  const known =
-    [...new Set([...hosts, ...directory.inOrder(ids, id => id).map(id => directory.nameOf(id))])].join(
-      ', ',
-    ) || 'none'
+  const listed = usesNames ? directory.inOrder(ids, id => id).map(id => directory.nameOf(id)) : ids
+  const known = [...new Set([...hosts, ...listed])].join(', ') || 'none'
   throw new UsageError(`there is no node, replica or host ${name} in this cluster; there are: ${known}`)
 }
 

@@ -5,7 +5,7 @@ import { LiveNodes, NO_NODES } from '../../connecting/live-nodes.ts'
 import { clusterOption } from '../../input/options.ts'
 import { describeUnreachable, duration, say } from '../../terminal/output.ts'
 import { describeMixedCode } from '../../terminal/describe-code.ts'
-import { describeLeads } from '../../terminal/describe-replica.ts'
+import { describeLeads, messagesUseNames } from '../../terminal/describe-replica.ts'
 import { printRows } from '../../terminal/print-rows.ts'
 import type { Column } from '../../terminal/table.ts'
 import { withCluster, type ClusterValues } from '../../connecting/with-cluster.ts'
@@ -177,7 +177,7 @@ async function nodes(options: NodesValues, command: Command): Promise<void> {
     const rows = usesNames ? directory.inOrder(listed, ({ nodeId }) => nodeId) : listed
     await printRows(columns, rows, { ...options, whenEmpty: NO_NODES })
     if (options.json === true) return
-    const tell = (line: string): void => say(usesNames ? directory.inText(line) : line)
+    const tell = (line: string): void => say(messagesUseNames() ? directory.inText(line) : line)
     for (const { name, problem, isNode } of agents.flatMap(agent => agent.copies ?? []))
       if (problem !== undefined && !isNode) tell(`Warning: ${name} is not up: ${problem}`)
     for (const worker of workers) if (worker.unreachable !== undefined) tell(describeUnreachable(worker))

@@ -3,7 +3,6 @@ import type { Cluster } from '@conclave/cluster'
 import { formatEndpoint, forShell, WorkingFolder } from '@conclave/core'
 import type { Command } from 'commander'
 import { connectCluster } from '../../../api/connect.ts'
-import { logsJson } from '../../../api/json-log.ts'
 import {
   createLocalAgent,
   localConnectOf,
@@ -25,6 +24,7 @@ import { verboseLogger } from '../../input/options.ts'
 import { locateForRestarts } from '../../input/start-folder.ts'
 import { parseTaskModules } from '../../input/task-modules.ts'
 import { aborted } from '../../interrupt.ts'
+import { messagesUseNames } from '../../terminal/describe-replica.ts'
 import { say, sayAt, warn } from '../../terminal/output.ts'
 import { Observer } from './observer.ts'
 import { probesOf, type ProbeSlot } from './probes.ts'
@@ -108,7 +108,7 @@ export async function upProgram(program: readonly string[], context: UpContext):
     showFailure()
     throw error
   })
-  const usesNames = (hasProgram || name !== undefined) && process.stderr.isTTY && !logsJson()
+  const usesNames = (hasProgram || name !== undefined) && messagesUseNames()
   tellOfReplicas(agent, hasProgram || usesNames ? programWording(name, usesNames) : NODE_WORDING, signal)
   tellIfIdle(agent, name)
   if (listen !== undefined) say(`The program is at http://${formatEndpoint(listen)}`)
