@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { describeForTerminal, MAX_CONCERNS } from '../../../src/cli/commands/status/for-terminal.ts'
+import { describeForPipe } from '../../../src/cli/commands/status/for-pipe.ts'
 import { isServiceOnly } from '../../../src/cli/commands/status/live-status.ts'
 import { MAX_ROWS } from '../../../src/cli/commands/status/replica-table.ts'
 import { leaderNameOf } from '../../../src/cli/commands/up/tell-of-leaders.ts'
@@ -111,6 +112,25 @@ test.each<[object, string[]]>([
   [{ elections: [ELECTION] }, ['Healthy: shop has a leader', '']],
 ])('status - opens with the verdict: %#', (status, lines) => {
   expect(linesOf(status).slice(0, 2)).toEqual(lines)
+})
+
+test('status - names the replica that a job, a queue or the store waits for, except in a pipe', () => {
+  const absence = { workerId: 'id-0', sinceMs: 0 }
+  const status = {
+    ...shop([replica(0)], { restarts: 0 }),
+    jobs: [{ id: 'j', task: 't', phase: 'running', taskCount: 1, absence }],
+    queues: [{ name: 'q', tasks: [], settings: {}, waits: [{ message: 'a key is busy', absence }] }],
+    store: { problems: [{ nodeId: 'id-0', reason: 'timeout' }] },
+  }
+  const detailsIn = (lines: string[]) => lines.filter(line => /^ +it (waits|is slow)/.test(line))
+  const naming = (name: string) => Array(3).fill(expect.stringContaining(name))
+  expect(detailsIn(linesOf(status))).toEqual(naming('shop.0 on a'))
+  const piped = describeForPipe(
+    { ...EMPTY, ...status, agents: [{ ...status.agents[0], nodes: [] }] },
+    [],
+    true,
+  )
+  expect(detailsIn(piped.escaped.split('\n'))).toEqual(naming('id-0'))
 })
 
 test('status - a service without an agent needs no leader, unless it has queues', () => {

@@ -1,13 +1,19 @@
+import type { ReplicaDirectory } from '@conclave/cluster'
 import { describePhase, toneOfPhase, waitsOf, type LiveJob } from '../../connecting/live-jobs.ts'
 import { count, duration } from '../../terminal/output.ts'
 import { paint, shown, type Shown } from '../../terminal/shown.ts'
 
-export function describeJobs(jobs: readonly LiveJob[]): readonly (Shown | string)[] {
+export function describeJobs(
+  jobs: readonly LiveJob[],
+  directory?: ReplicaDirectory,
+): readonly (Shown | string)[] {
   return [
     `jobs     ${jobs.length}`,
     ...jobs.flatMap(job => [
       shown`  ${job.id}  ${job.task}  ${describeJob(job)}`,
-      ...waitsOf(job).map(wait => shown`    ${paint(`it waits: ${wait}`, 'warning')}`),
+      ...waitsOf(job).map(
+        wait => shown`    ${paint(`it waits: ${directory?.inText(wait) ?? wait}`, 'warning')}`,
+      ),
     ]),
   ]
 }

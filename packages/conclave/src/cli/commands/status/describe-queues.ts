@@ -1,9 +1,12 @@
-import type { QueueStats } from '@conclave/cluster'
+import type { QueueStats, ReplicaDirectory } from '@conclave/cluster'
 import { describeLoad, waitsOf } from '../../terminal/describe-queue.ts'
 import { paint, shown, type Shown } from '../../terminal/shown.ts'
 
 /** Names the queues that are stopped, or have waiting tasks or dead letters. */
-export function describeQueues(queues: readonly QueueStats[] | null): readonly (Shown | string)[] {
+export function describeQueues(
+  queues: readonly QueueStats[] | null,
+  directory?: ReplicaDirectory,
+): readonly (Shown | string)[] {
   if (queues === null)
     return [shown`queues   ${paint('unknown, because no leader answers for them', 'warning')}`]
   if (queues.length === 0) return []
@@ -16,7 +19,9 @@ export function describeQueues(queues: readonly QueueStats[] | null): readonly (
       )
       .flatMap(queue => [
         shown`  ${queue.name}  ${describeLoad(queue)}`,
-        ...waitsOf(queue, 'brief').map(reason => shown`    ${paint(`it waits: ${reason}`, 'warning')}`),
+        ...waitsOf(queue, 'brief').map(
+          reason => shown`    ${paint(`it waits: ${directory?.inText(reason) ?? reason}`, 'warning')}`,
+        ),
       ]),
   ]
 }

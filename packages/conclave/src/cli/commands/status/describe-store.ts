@@ -1,16 +1,21 @@
-import type { StoreHealth, StoreProblem } from '@conclave/cluster'
+import type { ReplicaDirectory, StoreHealth, StoreProblem } from '@conclave/cluster'
 import { count } from '../../terminal/output.ts'
 import { paint, shown, type Shown } from '../../terminal/shown.ts'
 import { sizeOf } from '../../terminal/size.ts'
 
 /** Says nothing about a healthy store in which the queues keep nothing. */
-export function describeStore(store: StoreHealth | undefined): readonly (Shown | string)[] {
+export function describeStore(
+  store: StoreHealth | undefined,
+  directory?: ReplicaDirectory,
+): readonly (Shown | string)[] {
   const { location = 'the valueStore of the nodes', contents, problems = [] } = store ?? {}
   if (problems.length === 0 && (contents?.objects ?? 0) === 0) return []
   return [
     `store    ${location}`,
     ...(contents === undefined ? [] : [`  ${describeContents(contents)}`]),
-    ...problems.map(problem => shown`  ${paint(describeStoreProblem(problem), 'bad')}`),
+    ...problems
+      .map(describeStoreProblem)
+      .map(text => shown`  ${paint(directory?.inText(text) ?? text, 'bad')}`),
   ]
 }
 

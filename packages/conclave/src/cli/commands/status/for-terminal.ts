@@ -54,9 +54,9 @@ export function describeForTerminal(status: ObservedStatus, maxWidth: number): S
   ].flatMap(([label, text, color]) => paragraph(label.padEnd(LABEL_WIDTH), text, color))
   const sections = [
     ...describeHubs(status.hubs),
-    ...(status.jobs.length === 0 ? [] : describeJobs(status.jobs)),
-    ...describeQueues(status.queues),
-    ...describeStore(status.store),
+    ...(status.jobs.length === 0 ? [] : describeJobs(status.jobs, directory)),
+    ...describeQueues(status.queues, directory),
+    ...describeStore(status.store, directory),
     ...describeSingleCopies(status.singleCopies, status.hubs),
     ...describeDamage(status),
     ...describeReleases(status.releases).map(line => directory.inText(line)),
