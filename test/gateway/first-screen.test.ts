@@ -85,6 +85,7 @@ test(
     const nodes = await onTerminal(scene, 'nodes')
     for (const { name, place, port: own } of copies)
       expect(nodes).toMatch(new RegExp(`^shop.${place} on ${HOST} .* ${own} .* ${name}$`, 'm'))
+    expect(nodes.split('\n').filter(line => line.length > 100)).toEqual([])
 
     expect((await inPipe(scene, 'status')).stdout).toMatch(
       /^cluster {2}shop\d+\nleader {3}node-\w+ \(fencing token 0x\w+\)\nworkers {2}2\n/,

@@ -20,6 +20,9 @@ export interface TableStyle {
 
 const GAP = '  '
 
+/** The width for a terminal that reports none. */
+const DEFAULT_COLUMNS = 100
+
 /** The common characters that take two cells. */
 const WIDE = /[\p{sc=Han}\p{sc=Hangul}\u3000-\u30ff\uff01-\uff60\p{Emoji_Presentation}]/gu
 
@@ -29,9 +32,7 @@ export function formatTable<Row>(
   rows: readonly Row[],
   { isColored = hasColors(), maxWidth = Infinity }: TableStyle = {},
 ): Shown {
-  const widths = columns.map(({ title, text }) =>
-    rows.reduce((widest, row) => Math.max(widest, widthOf(text(row))), title.length),
-  )
+  const widths = columns.map(column => columnWidth(column, rows))
   let width = -GAP.length
   const fitting = columns.filter((_, i) => (width += GAP.length + widths[i]!) <= maxWidth)
   const align = (i: number, text: string, tone: Tone | undefined): string => {
@@ -44,6 +45,29 @@ export function formatTable<Row>(
     ...rows.map(row => fitting.map(({ text, tone }, i) => align(i, text(row), tone?.(row)))),
   ]
   return { escaped: lines.map(cells => cells.join(GAP).trimEnd()).join('\n') }
+}
+
+/** Omits the columns with the `expendable` titles, in that order, until the table fits. */
+export function fitColumns<Row>(
+  columns: readonly Column<Row>[],
+  rows: readonly Row[],
+  expendable: readonly string[],
+  maxWidth: number,
+): readonly Column<Row>[] {
+  const fits = (kept: readonly Column<Row>[]): boolean =>
+    kept.reduce((sum, column) => sum + GAP.length + columnWidth(column, rows), -GAP.length) <= maxWidth
+  return expendable.reduce(
+    (kept, omitted) => (fits(kept) ? kept : kept.filter(({ title }) => title !== omitted)),
+    columns,
+  )
+}
+
+export function terminalWidth(): number {
+  return process.stdout.columns || DEFAULT_COLUMNS
+}
+
+function columnWidth<Row>({ title, text }: Column<Row>, rows: readonly Row[]): number {
+  return rows.reduce((widest, row) => Math.max(widest, widthOf(text(row))), title.length)
 }
 
 /** The number of terminal cells that a text takes when it is shown. */

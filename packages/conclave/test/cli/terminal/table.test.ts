@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { formatTable, type Column } from '../../../src/cli/terminal/table.ts'
+import { fitColumns, formatTable, type Column } from '../../../src/cli/terminal/table.ts'
 
 interface Node {
   readonly name: string
@@ -58,4 +58,15 @@ describe('table', () => {
     const rows = Array.from({ length: 150_000 }, () => NODES[0]!)
     expect(formatTable(COLUMNS.slice(0, 1), rows).escaped.split('\n')).toHaveLength(150_001)
   })
+})
+
+test.each([
+  [16, 'ABC'],
+  [15, 'AC'],
+  [9, 'C'],
+  [1, 'C'],
+])('table - omits expendable columns in their order, to fit %i cells', (maxWidth, titles) => {
+  const columns = ['A', 'B', 'C'].map(title => ({ title, text: (row: string) => row }))
+  const kept = fitColumns(columns, ['four'], ['B', 'A'], maxWidth)
+  expect(kept.map(({ title }) => title).join('')).toBe(titles)
 })

@@ -7,7 +7,7 @@ import { describeUnreachable, duration, say } from '../../terminal/output.ts'
 import { describeMixedCode } from '../../terminal/describe-code.ts'
 import { describeLeads, messagesUseNames } from '../../terminal/describe-replica.ts'
 import { printRows } from '../../terminal/print-rows.ts'
-import type { Column } from '../../terminal/table.ts'
+import { fitColumns, terminalWidth, type Column } from '../../terminal/table.ts'
 import { withCluster, type ClusterValues } from '../../connecting/with-cluster.ts'
 
 interface NodesValues extends ClusterValues {
@@ -97,6 +97,9 @@ const ID_COLUMN: Column<ListedNode> = {
   text: ({ nodeId, replica }) => (replica === undefined ? '' : nodeId),
 }
 
+/** A narrow terminal loses these columns, in this order. The first four are also in `status` or `top`. */
+const EXPENDABLE = ['RESTARTS', 'RELEASE', 'UP', 'CPU', 'PID', 'CODE', 'LABELS', 'BUSY', 'SLOTS', 'ROLE']
+
 /** Programs that read the JSON know only the states of nodes. */
 const STATE_OF_COPY = {
   starting: 'silent',
@@ -119,6 +122,7 @@ SLOTS is how many tasks a node can run at once, and BUSY is how many it is runni
 CODE is a hash of the task modules that the node has loaded, and of their imports.
 A sick node fails tasks that succeed elsewhere. It gets only trial tasks until one succeeds.
 An absent node has stopped responding to the leader. It may be dead, frozen or disconnected.
+A narrow terminal omits some columns; 'conclave nodes | less' shows all.
 
 Example:
   $ conclave nodes --connect zk1:2181,zk2:2181 --cluster words`,
@@ -175,7 +179,8 @@ async function nodes(options: NodesValues, command: Command): Promise<void> {
         ? COLUMNS
         : wanted.filter(({ text }) => listed.some(row => text(row) !== ''))
     const rows = usesNames ? directory.inOrder(listed, ({ nodeId }) => nodeId) : listed
-    await printRows(columns, rows, { ...options, whenEmpty: NO_NODES })
+    const fitting = process.stdout.isTTY ? fitColumns(columns, rows, EXPENDABLE, terminalWidth()) : columns
+    await printRows(fitting, rows, { ...options, whenEmpty: NO_NODES })
     if (options.json === true) return
     const tell = (line: string): void => say(messagesUseNames() ? directory.inText(line) : line)
     for (const { name, problem, isNode } of agents.flatMap(agent => agent.copies ?? []))

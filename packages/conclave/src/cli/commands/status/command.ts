@@ -7,6 +7,7 @@ import { addConnectionOptions } from '../../input/connection-options.ts'
 import { clusterOption } from '../../input/options.ts'
 import { print } from '../../terminal/line-writer.ts'
 import { toJson } from '../../terminal/output.ts'
+import { terminalWidth } from '../../terminal/table.ts'
 import { hasOnlyServices, listElections } from './elections.ts'
 import { describeForPipe } from './for-pipe.ts'
 import type { LiveStatus } from './live-status.ts'
@@ -18,9 +19,6 @@ import { singleCopiesOf } from './single-copies.ts'
 interface StatusOptions extends ClusterValues {
   readonly json?: true
 }
-
-/** The width for a terminal that reports none. */
-const DEFAULT_COLUMNS = 100
 
 /** `conclave status`: what a cluster is doing. */
 export function statusCommand(): Command {
@@ -59,8 +57,7 @@ async function status(options: StatusOptions, command: Command): Promise<void> {
     if (process.stdout.isTTY) {
       const { describeForTerminal } = await import('./for-terminal.ts')
       const { reports, silent } = live
-      const maxWidth = process.stdout.columns || DEFAULT_COLUMNS
-      return print(describeForTerminal({ ...now, reports, silent, nowMs: Date.now() }, maxWidth))
+      return print(describeForTerminal({ ...now, reports, silent, nowMs: Date.now() }, terminalWidth()))
     }
     const { findProblems } = await import('@conclave/cluster')
     await print(describeForPipe(now, findProblems(now), !live.silent.includes(now.leader?.nodeId ?? '')))
