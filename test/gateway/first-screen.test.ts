@@ -30,9 +30,10 @@ function startOnTerminal({ connect, name, path }: Scene, command: string, ...arg
   return started
 }
 
-async function onTerminal(scene: Scene, command: string): Promise<string> {
-  const started = startOnTerminal(scene, command)
-  expect((await started.ended).code, started.stdout).toBe(0)
+async function onTerminal(scene: Scene, words: string, exitCode = 0): Promise<string> {
+  const [command, ...args] = words.split(' ')
+  const started = startOnTerminal(scene, command!, ...args)
+  expect((await started.ended).code, started.stdout).toBe(exitCode)
   return started.stdout
 }
 
@@ -106,6 +107,26 @@ test(
       stderr: expect.stringContaining('keeps running'),
     })
     expect(await onTerminal(scene, 'status')).toMatch(new RegExp(`^shop.${old.place} on .* drained `, 'm'))
+  },
+)
+
+test(
+  'first screen - a failed restart names the replica on a terminal',
+  { tags: ['ci', 'linux'] },
+  async () => {
+    const scene = await open({ 'app.cjs': web('') })
+    await scene.agent([process.execPath, scene.path('app.cjs')], { name: 'shop' })
+    await scene.untilUp(1)
+    scene.write('app.cjs', 'process.exit(3)')
+    expect(await onTerminal(scene, 'restart --name shop', 1)).toContain(
+      `the new shop.0 on ${HOST} has failed`,
+    )
+    expect(await inPipe(scene, 'restart --name shop')).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining(
+        `on ${HOST}, the restart has stopped, because the new replica 0 has failed`,
+      ),
+    })
   },
 )
 

@@ -19,8 +19,9 @@ export interface NamedReplica {
 
 /** Matches a whole node ID or `host:pid`, without the punctuation after it. */
 const WORD = /\w+(?:[-.:]\w+)*/g
-/** Matches the start of one host's part in a program's `problem` or `lastFailure`. */
-const NUMBERED_REPLICA = /(?<=^|; )on (\S+), replica (\d+)\b/g
+/** Matches one host's part of a message up to the replica's number. The words of a failed restart or rollback may come between. */
+const NUMBERED_REPLICA =
+  /(?:(?<=^|; )on|(?<=\. )On) (\S+), (|the restart has stopped, because the new |the release [^;]*? has failed too: )replica (\d+)\b/g
 
 /** Finds the replicas of a cluster by any of their identifiers. @internal */
 export class ReplicaDirectory {
@@ -94,10 +95,11 @@ export function withReplicaNames(message: string, nameOf: (alias: string) => str
   })
 }
 
-/** Names the replicas in a program's `problem` or `lastFailure`, in which agents give only their numbers. @internal */
+/** Names the replicas in a program's `problem` or `lastFailure`, or in the error of a restart. Agents give only their numbers. @internal */
 export function withNumberedReplicas(program: string | null, message: string): string {
-  return message.replace(NUMBERED_REPLICA, (_match, host: string, place: string) =>
-    replicaName(program, Number(place), host),
+  return message.replace(
+    NUMBERED_REPLICA,
+    (_match, host: string, lead: string, place: string) => lead + replicaName(program, Number(place), host),
   )
 }
 

@@ -65,3 +65,20 @@ test('replica names - replace the number in each part of a problem', () => {
     ),
   ).toBe('shop.1 on a failed: x; on b, the port is taken; shop.12 on c failed: y')
 })
+
+test.each([
+  [
+    'on a, the restart has stopped, because the new replica 0 has failed: x. All run v1. On b, replica 1 failed: y',
+    'the restart has stopped, because the new shop.0 on a has failed: x. All run v1. shop.1 on b failed: y',
+  ],
+  [
+    'on a, the release v2 was rejected, and the rollback to v1 has failed too: replica 0 has failed: x',
+    'the release v2 was rejected, and the rollback to v1 has failed too: shop.0 on a has failed: x',
+  ],
+  [
+    'on a, the check says: replica 3 of the database lags',
+    'on a, the check says: replica 3 of the database lags',
+  ],
+])('replica names - replace the number in the error of a restart: %#', (message, named) => {
+  expect(withNumberedReplicas('shop', message)).toBe(named)
+})

@@ -1,11 +1,12 @@
 import type { BakeProgress } from '@conclave/cluster'
-import { codeOf, messageOf, nodeClock } from '@conclave/core'
+import { codeOf, ConclaveError, messageOf, nodeClock } from '@conclave/core'
 import { Command, Option } from 'commander'
 import { showFailure } from '../../agents/find-agents.ts'
 import { withCluster } from '../../connecting/with-cluster.ts'
 import { addConnectionOptions } from '../../input/connection-options.ts'
 import { clusterOption } from '../../input/options.ts'
 import { duration } from '../../input/quantities.ts'
+import { messagesUseNames } from '../../terminal/describe-replica.ts'
 import { duration as formatDuration, say, warn } from '../../terminal/output.ts'
 import { outliveReplica } from './outlive-replica.ts'
 import { restartAny, type FileValues } from './restart-file.ts'
@@ -57,7 +58,7 @@ Examples:
 }
 
 async function restart(host: string | undefined, options: RestartValues, command: Command): Promise<void> {
-  const { checkProgramName } = await import('@conclave/cluster')
+  const { checkProgramName, withNumberedReplicas } = await import('@conclave/cluster')
   checkProgramName(options.name)
   await withCluster(options, command, async (cluster, signal) => {
     const onHost = (name: string): void => say(`Replacing the replicas on ${name}`)
@@ -75,12 +76,14 @@ async function restart(host: string | undefined, options: RestartValues, command
       signal,
     })
     await restarting.catch(async (error: unknown) => {
+      if (codeOf(error) !== 'RESTART_FAILED') throw error
       const failedHost = /^on (\S+), (?!the restart has not begun|.*the agent (has gone|shuts down))/.exec(
         messageOf(error),
       )?.[1]
-      if (codeOf(error) === 'RESTART_FAILED' && failedHost !== undefined)
-        await showFailure(options, sinceMs, failedHost)
-      throw error
+      if (failedHost !== undefined) await showFailure(options, sinceMs, failedHost)
+      if (!messagesUseNames()) throw error
+      const message = withNumberedReplicas(options.name ?? null, messageOf(error))
+      throw new ConclaveError(message, { code: 'RESTART_FAILED' })
     })
     const program = (await cluster.status().catch(() => undefined))?.programs?.find(
       ({ name }) => name === options.name,
