@@ -45,10 +45,22 @@ test('questions - a drain names each program of the host, and ignores drained ho
 })
 
 test('questions - warn before the last ready replica stops, and spare plain nodes', () => {
-  const view = { programs: [program('web', 1, { copies: [replica('web-0'), replica('web-1', 'unready')] })] }
+  const view = {
+    nodes: [],
+    programs: [program('web', 1, { copies: [replica('web-0'), replica('web-1', 'unready')] })],
+  }
   expect(beforeStoppingReplica('Drain', 'web-0', view)?.consequences[1]).toContain('web stops serving')
   expect(beforeStoppingReplica('Kill', 'web-1', view)?.consequences[1]).toBe('That leaves 1 ready replica.')
   expect(beforeStoppingReplica('Kill', 'node-1', view)).toBeUndefined()
+})
+
+test('questions - a drained worker keeps serving, but a killed worker does not', () => {
+  const view = { nodes: [{ id: 'node-1' }], programs: [program('web', 1, { copies: [replica('node-1')] })] }
+  expect(beforeStoppingReplica('Drain', 'node-1', view)?.consequences).toEqual([
+    expect.stringContaining('gets no more tasks'),
+    'It keeps running and serving requests.',
+  ])
+  expect(beforeStoppingReplica('Kill', 'node-1', view)?.consequences[1]).toContain('web stops serving')
 })
 
 test('questions - scaling asks only if it can stop a replica', () => {

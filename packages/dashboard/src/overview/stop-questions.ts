@@ -51,16 +51,24 @@ export type ReplicaVerb = keyof typeof FATES
 export function beforeStoppingReplica(
   verb: ReplicaVerb,
   name: string,
-  view: Pick<ClusterView, 'programs' | 'replicaNames'>,
+  view: Pick<ClusterView, 'nodes' | 'programs' | 'replicaNames'>,
 ): Question | undefined {
   const program = view.programs?.find(({ copies }) => copies.some(copy => copy.name === name))
   if (program === undefined) return undefined
   const { host } = program.copies.find(copy => copy.name === name)!
   const others = program.copies.filter(copy => copy.name !== name && copy.condition === 'up').length
   const of = nameInSentence(program.name)
+  const question = { title: `${verb} ${namesOf(view).full(name)}?`, verb: `${verb} the replica` }
+  if (verb === 'Drain' && view.nodes.some(({ id }) => id === name))
+    return {
+      ...question,
+      consequences: [
+        `This replica of ${of} on ${host} is a worker. It gets no more tasks until you let it work again.`,
+        'It keeps running and serving requests.',
+      ],
+    }
   return {
-    title: `${verb} ${namesOf(view).full(name)}?`,
-    verb: `${verb} the replica`,
+    ...question,
     consequences: [
       `This replica of ${of} on ${host} ${FATES[verb]}.`,
       others === 0
