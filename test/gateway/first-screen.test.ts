@@ -13,6 +13,7 @@ import { README_PICTURES } from './page-checks.ts'
 import { expectGoodLooks, LAPTOP } from './queue-pages.ts'
 
 const SHOP = fileURLToPath(new URL('./support/shop-replica.mjs', import.meta.url))
+const BUSY = fileURLToPath(new URL('./support/busy-replica.mjs', import.meta.url))
 const HOST = hostname()
 
 const open = useScenes()

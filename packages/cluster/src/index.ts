@@ -193,6 +193,7 @@ export {
   withReplicaNames,
   type NamedReplica,
 } from './operations/observe/replica-directory.ts'
+export { readReplicas } from './operations/observe/read-replicas.ts'
 export { findMixedCode, type MixedCode } from './operations/observe/mixed-code.ts'
 export { storeHealthOf, type StoreHealth, type StoreProblem } from './operations/observe/store-health.ts'
 export { TaskModuleError } from './run/task-module-error.ts'

@@ -1,4 +1,5 @@
 import { hubOf } from '@conclave/client'
+import type { ReplicaDirectory } from '@conclave/cluster'
 import type { ElectionState, LockContender, LockGraph, LockWait } from '@conclave/recipes'
 import { Argument, Command } from 'commander'
 import { addConnectionOptions, connectionOf, type ConnectionValues } from '../../input/connection-options.ts'
@@ -58,8 +59,10 @@ async function showLocks(path: string, options: LocksValues, command: Command): 
     : withRunningServers
   await withServers(options, command, async zk => {
     const graph = await locksAndElections(zk, path)
+    const usesNames = process.stdout.isTTY && options.json !== true
+    const directory = usesNames ? await (await import('@conclave/cluster')).readReplicas(zk) : undefined
     const output = await LineWriter.open(undefined)
-    const lines = options.json === true ? [toJson(graph)] : describe(graph, graph.elections)
+    const lines = options.json === true ? [toJson(graph)] : describe(graph, graph.elections, directory)
     for (const line of lines) await output.write(line)
     await output.end()
     if (options.json === true) return
@@ -73,14 +76,27 @@ async function showLocks(path: string, options: LocksValues, command: Command): 
   })
 }
 
-function describe({ locks, cycles }: LockGraph, elections: readonly ElectionState[]): readonly Shown[] {
+function describe(
+  { locks, cycles }: LockGraph,
+  elections: readonly ElectionState[],
+  directory: ReplicaDirectory | undefined,
+): readonly Shown[] {
+  const nameOf = (owner: string): string => directory?.inText(owner) ?? owner
+  // A TTL lock keeps its owner, because `locks release --owner` needs that text.
+  const named = (each: LockContender): LockContender =>
+    each.expiresAtMs === undefined ? { ...each, owner: nameOf(each.owner) } : each
+  const describeWait = ({ waiter, holder, lock }: LockWait): string =>
+    `${nameOf(waiter)} waits for ${lock}, which ${nameOf(holder)} holds`
   return [
     ...locks.flatMap(({ path, holders, waiters }) => [
       shown`${path}`,
-      ...holders.map(each => shown`  ${describeHolder(each)}`),
-      ...waiters.map(each => shown`  awaited by ${describeContender(each)}, for ${ageOf(each)}`),
+      ...holders.map(each => shown`  ${describeHolder(named(each))}`),
+      ...waiters.map(each => shown`  awaited by ${describeContender(named(each))}, for ${ageOf(each)}`),
     ]),
-    ...elections.flatMap(election => [shown`${election.path}`, shown`  ${describeElection(election)}`]),
+    ...elections.flatMap(election => [
+      shown`${election.path}`,
+      shown`  ${describeElection(election, directory)}`,
+    ]),
     ...cycles.map(cycle => shown`${paint('Deadlock', 'bad')}: ${cycle.map(describeWait).join(', ')}`),
   ]
 }
@@ -103,8 +119,4 @@ function describeContender({ owner, isReader }: LockContender): string {
 function ageOf({ sinceMs }: LockContender): string {
   // The clocks of the servers can be ahead.
   return duration(Math.max(0, Date.now() - sinceMs))
-}
-
-function describeWait({ waiter, holder, lock }: LockWait): string {
-  return `${waiter} waits for ${lock}, which ${holder} holds`
 }
