@@ -3,7 +3,9 @@ import {
   clusterNames,
   findDamage,
   findProblems,
+  ReplicaDirectory,
   storeHealthOf,
+  withNamedProblem,
   type ClusterOptions,
   type Damage,
   type WorkerInfo,
@@ -13,7 +15,7 @@ import { connectCluster, storeOptionsOf } from '../../../api/connect.ts'
 import { LiveNodes } from '../../connecting/live-nodes.ts'
 import { declareDeadLine, describeAbsence } from '../../terminal/output.ts'
 import type { Examination } from './examination.ts'
-import type { Finding } from './finding.ts'
+import { nameFinding, type Finding } from './finding.ts'
 import { hubFindings } from './hub-findings.ts'
 import { problemFindings } from './problem-findings.ts'
 import { askStore, storeFindings } from './store-findings.ts'
@@ -31,6 +33,7 @@ const OPEN_THE_PORT =
 export async function examineClusters(
   zk: ZooKeeper,
   connection: Omit<ClusterOptions, 'cluster'> & { readonly signal: AbortSignal },
+  usesNames: boolean,
 ): Promise<Partial<Examination>> {
   const { signal } = connection
   const findings: Finding[] = []
@@ -47,14 +50,16 @@ export async function examineClusters(
   const examine = async (name: string): Promise<void> => {
     await using cluster = await connectCluster({ ...connection, cluster: name })
     await using live = await LiveNodes.observe(cluster, signal, PATIENCE_MS)
-    const problems = findProblems(live.status)
+    const { programs } = live.status
+    const problems = findProblems({ programs: usesNames ? programs?.map(withNamedProblem) : programs })
+    const directory = usesNames ? new ReplicaDirectory(live.status) : undefined
     warnings.push(
       ...problemFindings(
         problems.filter(({ isAdvisory }) => isAdvisory),
         name,
       ),
     )
-    findings.push(
+    const found = [
       ...hubFindings(name, live.status.hubs),
       ...live.status.workers.flatMap(worker => workerFindings(name, worker)),
       ...problemFindings(
@@ -63,7 +68,8 @@ export async function examineClusters(
       ),
       ...silenceFindings(live),
       ...storeFindings(name, storeHealthOf(live.reports)),
-    )
+    ]
+    findings.push(...found.map(finding => nameFinding(finding, directory)))
     const onUnchecked = (what: string): void => void notChecked.push(what)
     const options = { ...storeOptionsOf(connection.connect), maxReads: MAX_OBJECT_READS, onUnchecked }
     findings.push(...(await findDamage(zk, name, signal, options)).map(damage => damageFinding(name, damage)))

@@ -44,6 +44,7 @@ async function doctor(options: DoctorValues, command: Command): Promise<void> {
   const found = await examine(connectionOf(options), {
     maxZnodes,
     readOnly,
+    usesNames: process.stdout.isTTY && !json,
     signal: interruptSignal(),
     ...verboseLogger(command),
   })

@@ -29,6 +29,8 @@ export interface ExamineOptions extends Pick<ConnectOptions, 'logger'> {
   readonly maxZnodes: number
   /** Whether to skip the checks that write. */
   readonly readOnly: boolean
+  /** Whether findings call replicas by their names instead of their IDs. */
+  readonly usesNames: boolean
   readonly signal: AbortSignal
 }
 
@@ -45,7 +47,7 @@ export async function examine(
   { connect, ...connection }: ClientConfig,
   options: ExamineOptions,
 ): Promise<Examination> {
-  const { signal, logger } = options
+  const { signal, logger, usesNames } = options
   const target = resolveTarget(connect)
   await checkServerRuns(target)
   const asked = await serversOf(target, connection.tls, signal)
@@ -96,8 +98,8 @@ export async function examine(
   }
   await using session = zk
   const ofSession = await examineSession(session, requestedTimeoutMs, options)
-  const ofClusters = await examineClusters(session, { ...connection, connect: target, signal })
-  const ofServices = await examineServices(session, signal)
+  const ofClusters = await examineClusters(session, { ...connection, connect: target, signal }, usesNames)
+  const ofServices = await examineServices(session, signal, usesNames)
   const found = [ofSession, ofClusters, ofServices].reduce<Examination>(merge, ofServers)
   return merge(found, await examineTree(session, { asked, target }, options))
 }

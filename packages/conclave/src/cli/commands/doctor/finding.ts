@@ -1,3 +1,5 @@
+import type { ReplicaDirectory } from '@conclave/cluster'
+
 /** A problem, where it is, and what to do about it. */
 export interface Finding {
   /** The kind of problem, for programs. */
@@ -27,6 +29,17 @@ export interface Finding {
   readonly where: string
   readonly problem: string
   readonly advice: string
+}
+
+/** Names the replicas in a finding. The advice keeps the IDs, because its commands need them. */
+export function nameFinding(finding: Finding, directory: ReplicaDirectory | undefined): Finding {
+  if (directory === undefined) return finding
+  const { check, where, problem } = finding
+  return {
+    ...finding,
+    where: check === 'reachability' ? directory.nameOf(where) : where,
+    problem: directory.inText(problem),
+  }
 }
 
 /** Formats a number with thousands separators: `1,234`. */

@@ -1,17 +1,21 @@
 import type { ZooKeeper } from '@conclave/client'
-import { findProblems, type Problem } from '@conclave/cluster'
+import { findProblems, readReplicas, type Problem } from '@conclave/cluster'
 import { messageOf } from '@conclave/core'
 import { readServiceProblems } from '@conclave/discovery'
 import { nameOfProgram } from '../../terminal/describe-programs.ts'
 import type { Examination } from './examination.ts'
-import type { Finding } from './finding.ts'
+import { nameFinding, type Finding } from './finding.ts'
 
 /** Finds the outages that the replicas and callers of services report. */
-export async function examineServices(zk: ZooKeeper, signal: AbortSignal): Promise<Partial<Examination>> {
+export async function examineServices(
+  zk: ZooKeeper,
+  signal: AbortSignal,
+  usesNames: boolean,
+): Promise<Partial<Examination>> {
   try {
-    return {
-      findings: problemFindings(findProblems({ serviceProblems: await readServiceProblems(zk, signal) })),
-    }
+    const found = problemFindings(findProblems({ serviceProblems: await readServiceProblems(zk, signal) }))
+    const directory = usesNames && found.length > 0 ? await readReplicas(zk, signal) : undefined
+    return { findings: found.map(finding => nameFinding(finding, directory)) }
   } catch (error) {
     signal.throwIfAborted()
     return { notChecked: [`services: ${messageOf(error)}`] }
