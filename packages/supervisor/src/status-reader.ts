@@ -22,6 +22,7 @@ const MAX_PROBLEM_CHARS = 500
 /** A replica may lead an election for each of many shards. */
 const MAX_LISTED_ELECTIONS = 8
 const MAX_LISTED_PIDS = 8
+const MAX_LISTED_INSTANCES = 8
 /** Every replica keeps the cause of its last crash, so the limit is lower than that of a problem. */
 const MAX_CAUSE_CHARS = 200
 
@@ -112,6 +113,9 @@ export class StatusReader {
       const { member, leads, pids } = replica.reports
       const crash = history.lastCrashes.get(place)
       const childPids = pids.filter(pid => pid !== process?.pid).slice(0, MAX_LISTED_PIDS)
+      const instances = replica.reports.instances
+        .slice(0, MAX_LISTED_INSTANCES)
+        .map(({ serviceName, path }) => serviceName + path.slice(path.lastIndexOf('/')))
       const known = {
         name: this.nameOf(replica),
         place,
@@ -132,6 +136,7 @@ export class StatusReader {
         pid: process?.pid,
         port: process?.port,
         ...(childPids.length > 0 && { childPids }),
+        ...(instances.length > 0 && { instances }),
         startedAtMs: startedAtMsOf(replica),
         leads: leads.length === 0 ? undefined : leads.slice(0, MAX_LISTED_ELECTIONS),
       }

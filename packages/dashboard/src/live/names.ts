@@ -41,3 +41,8 @@ export function candidateName(
 ): string {
   return host === undefined ? (id ?? session) : names.full(`${host}:${pid}`)
 }
+
+/** Names the replica in a lock's owner. The default owner is `host:pid`, and `conclave lock` appends its program. */
+export function ownerName(owner: string, names: Names): string {
+  return owner.replace(/^\S+:\d+(?= |$)/, names.full)
+}

@@ -3,6 +3,7 @@ import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { Failure } from '../frame/failure.tsx'
 import { count, duration } from '../frame/format.ts'
+import { useNames } from '../live/names.ts'
 import { url } from '../live/url.ts'
 import { useAction } from '../live/use-action.ts'
 import { useRead } from '../live/use-read.ts'
@@ -26,6 +27,7 @@ export function ConfigHistory({ name, version, rejections, onWritten }: ConfigHi
     revision: version,
   })
   const [isEditing, setEditing] = useState(false)
+  const names = useNames()
   const rollback = useAction()
   const [latest] = versions
   const end = (): void => {
@@ -48,7 +50,7 @@ export function ConfigHistory({ name, version, rejections, onWritten }: ConfigHi
           <ul>
             {rejections.processes.map(({ process, reason }, i) => (
               <li key={i}>
-                <b>{process}</b> {reason}
+                <b>{names.full(process)}</b> {reason}
               </li>
             ))}
             {rejections.count > rejections.processes.length && (

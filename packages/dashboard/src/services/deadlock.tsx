@@ -1,11 +1,13 @@
 import type { Locks } from '@conclave/gateway'
 import type { JSX } from 'preact'
+import { ownerName, useNames } from '../live/names.ts'
 
 type Cycle = Locks['cycles'][number]
 
 /** Processes that wait for each other, and what to do about it. */
 export function Deadlock({ cycle }: { readonly cycle: Cycle }): JSX.Element {
   const [first, second] = cycle
+  const names = useNames()
   return (
     <div class={cycle.length === 2 ? 'loop drawn' : 'loop'}>
       {cycle.length === 2 && <Circle first={first!} second={second!} />}
@@ -13,7 +15,7 @@ export function Deadlock({ cycle }: { readonly cycle: Cycle }): JSX.Element {
         <h3>Deadlock</h3>
         {cycle.map(({ waiter, holder, lock }) => (
           <p key={lock}>
-            {waiter} waits for <b>{lock}</b>, which {holder} holds.
+            {ownerName(waiter, names)} waits for <b>{lock}</b>, which {ownerName(holder, names)} holds.
           </p>
         ))}
         <p>Restart one of them, and always acquire these locks in the same order.</p>
@@ -29,6 +31,7 @@ interface CircleProps {
 
 /** Two processes with an arrow from each one to the other. The text beside it says the same. */
 function Circle({ first, second }: CircleProps): JSX.Element {
+  const names = useNames()
   return (
     <svg viewBox="0 0 230 100" aria-hidden="true">
       <defs>
@@ -47,10 +50,10 @@ function Circle({ first, second }: CircleProps): JSX.Element {
         waits for {short(second.lock)}
       </text>
       <text class="who" x="25" y="54">
-        {short(first.waiter)}
+        {short(names.short(first.waiter))}
       </text>
       <text class="who end" x="205" y="54">
-        {short(second.waiter)}
+        {short(names.short(second.waiter))}
       </text>
     </svg>
   )

@@ -1,6 +1,7 @@
 import type { Lock, LockContender, Locks } from '@conclave/gateway'
 import { Fragment, type JSX } from 'preact'
 import { count, duration, number } from '../frame/format.ts'
+import { ownerName, useNames, type Names } from '../live/names.ts'
 import { Deadlock } from './deadlock.tsx'
 
 /** How many waiters a lock shows by name. */
@@ -58,6 +59,7 @@ export function LockList(props: LockListProps): JSX.Element {
 
 function LockRow({ lock, atMs }: { readonly lock: Lock; readonly atMs: number }): JSX.Element {
   const { path, holders, waiters, moreContenders } = lock
+  const names = useNames()
   const more = Math.max(0, waiters.length - MAX_WAITERS) + moreContenders
   return (
     <div class="lock">
@@ -68,13 +70,13 @@ function LockRow({ lock, atMs }: { readonly lock: Lock; readonly atMs: number })
       <div class="queue">
         {holders.map(each => (
           <span key={each.path} class="holds">
-            {nameOf(each)}
+            {nameOf(each, names)}
           </span>
         ))}
         {waiters.slice(0, MAX_WAITERS).map(each => (
           <Fragment key={each.path}>
             <em />
-            <span>{nameOf(each)}</span>
+            <span>{nameOf(each, names)}</span>
           </Fragment>
         ))}
         {more > 0 && <small>{number(more)} more</small>}
@@ -96,6 +98,8 @@ function describeTime(holders: readonly LockContender[], atMs: number): string {
   return `held for at most ${duration(Math.max(0, atMs - oldest))}`
 }
 
-function nameOf({ owner, isReader }: LockContender): string {
-  return isReader ? `${owner} (reads)` : owner
+/** A TTL lock keeps its owner, because `locks release --owner` needs that text. */
+function nameOf({ owner, isReader, expiresAtMs }: LockContender, names: Names): string {
+  const name = expiresAtMs === undefined ? ownerName(owner, names) : owner
+  return isReader ? `${name} (reads)` : name
 }

@@ -3,6 +3,7 @@ import type { JSX } from 'preact'
 import { Failure } from '../frame/failure.tsx'
 import { count, duration, number } from '../frame/format.ts'
 import { useParameter } from '../frame/use-parameters.ts'
+import { useNames } from '../live/names.ts'
 import { url } from '../live/url.ts'
 import { useAction } from '../live/use-action.ts'
 import { isResting, isUp, type ShownInstance, type ShownService } from './gone-instances.ts'
@@ -86,6 +87,8 @@ interface InstancesProps {
 function Instances({ service, onWritten }: InstancesProps): JSX.Element {
   const { isBusy, failure, act } = useAction()
   const { name, instances, instanceCount } = service
+  const names = useNames()
+  const nameOf = ({ id }: Instance): string => names.find(`${name}/${id}`)?.name ?? id
   const setStatus = (id: string, status: Instance['status']): void => {
     const path = url`/services/${name}/instances/${id}/status`
     act('PUT', path, { body: { status }, onDone: onWritten })
@@ -115,7 +118,7 @@ function Instances({ service, onWritten }: InstancesProps): JSX.Element {
           {instances.map(each => (
             <tr key={each.id}>
               <td class="mono name" title={each.id}>
-                {each.id}
+                {nameOf(each)}
               </td>
               <td class="mono">{addressOf(each)}</td>
               <td>
@@ -128,7 +131,7 @@ function Instances({ service, onWritten }: InstancesProps): JSX.Element {
                   <button
                     class="btn small"
                     disabled={isBusy}
-                    aria-label={`${isResting(each) ? 'Put back' : 'Take out'} ${each.id}`}
+                    aria-label={`${isResting(each) ? 'Put back' : 'Take out'} ${nameOf(each)}`}
                     onClick={() => setStatus(each.id, isResting(each) ? 'up' : 'outOfService')}
                   >
                     {isResting(each) ? 'Put back' : 'Take out'}

@@ -51,6 +51,11 @@ export const Copy = z.object({
     .readonly()
     .optional()
     .describe('Up to eight further processes that have a session.'),
+  instances: z
+    .array(z.string())
+    .readonly()
+    .optional()
+    .describe('Up to eight service instances that it has registered, each as `service/id`.'),
   lastCrash: z
     .object({ atMs: z.number(), cause: z.string() })
     .optional()

@@ -220,7 +220,7 @@ export const ClusterView = z
       .record(z.string(), ReplicaName)
       .optional()
       .describe(
-        'The names of replicas by their IDs and by their `host:pid`, also of replicas that have recently exited.',
+        'The names of replicas by their IDs, their `host:pid` and the `service/id` of their instances, also of replicas that have recently exited.',
       ),
     absentWorkers: z
       .array(Absence.extend({ host: z.string().describe('The name of the machine.'), pid: Count }))

@@ -142,6 +142,10 @@ const program = only<ProgramView>(
   { lastFailure: hidden, namedFailure: hidden, problem: hidden, allProblems: hidden },
 )
 
+/** Omits each `service/id`, because this scope may not read the registry. */
+const replicaNames: View = value =>
+  value && Object.fromEntries(Object.entries(value as object).filter(([alias]) => !alias.includes('/')))
+
 const clusterView: View = only<ClusterView>(
   [
     'cluster',
@@ -154,9 +158,9 @@ const clusterView: View = only<ClusterView>(
     'events',
     'failover',
     'absentWorkers',
-    'replicaNames',
   ],
   {
+    replicaNames,
     troubles,
     programs: program,
     elections: election,

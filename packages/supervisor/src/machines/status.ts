@@ -48,6 +48,8 @@ export interface CopyInfo {
   readonly release?: ReleaseInfo | undefined
   /** Up to eight further processes that have a session, such as the child of `npm start`. Absent under agents up to 0.8.0. */
   readonly childPids?: readonly number[] | undefined
+  /** Up to eight service instances that it has registered, each as `service/id`. Absent under agents up to 0.8.0. */
+  readonly instances?: readonly string[] | undefined
   /** The latest failure of a replica with this number. `atMs` is in milliseconds since the Unix epoch. Absent under agents up to 0.8.0. */
   readonly lastCrash?: { readonly atMs: number; readonly cause: string } | undefined
 }

@@ -116,11 +116,12 @@ function agentOf(value: Readonly<Record<string, unknown>>): StoredAgent | undefi
 function isCopy(value: unknown): value is CopyInfo {
   if (!isRecord(value)) return false
   const { name, place, state, isNode, restarts, pid = 0, port = 0, startedAtMs = 0, problem = '' } = value
-  const { leads = [], childPids = [], lastCrash } = value
+  const { leads = [], childPids = [], instances = [], lastCrash } = value
   return (
     Array.isArray(childPids) &&
+    Array.isArray(instances) &&
     Array.isArray(leads) &&
-    [name, problem, ...leads].every(isText) &&
+    [name, problem, ...leads, ...instances].every(isText) &&
     [place, restarts, pid, port, ...childPids].every(isCount) &&
     (lastCrash === undefined || isCrash(lastCrash)) &&
     typeof startedAtMs === 'number' &&

@@ -27,7 +27,7 @@ const NUMBERED_REPLICA =
 export class ReplicaDirectory {
   /** Sorted by program, host and number. The unnamed nodes of task modules are no replicas, so they keep their IDs. */
   readonly replicas: readonly NamedReplica[]
-  /** By the ID of each replica and of each of its nodes, and by the `host:pid` of each of its processes. */
+  /** By the ID of each replica and of each of its nodes, by the `host:pid` of its processes, and by the `service/id` of its instances. */
   readonly aliases: ReadonlyMap<string, NamedReplica>
 
   constructor({ agents, workers }: Pick<ClusterStatus, 'agents' | 'workers'>) {
@@ -49,8 +49,8 @@ export class ReplicaDirectory {
       )
     const aliases = new Map<string, NamedReplica>()
     for (const replica of this.replicas) {
-      const { name, pid = [], childPids = [] } = replica.copy
-      aliases.set(name, replica)
+      const { name, pid = [], childPids = [], instances = [] } = replica.copy
+      for (const alias of [name, ...instances]) aliases.set(alias, replica)
       for (const each of [pid, childPids].flat()) aliases.set(`${replica.host}:${each}`, replica)
     }
     // A worker links its ID to its process. That finds a replica's further nodes, and child processes under agents up to 0.8.0.
