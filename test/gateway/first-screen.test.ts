@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { forShell } from '@conclave/core'
 import { eventually, freePort, TestProcess } from '@conclave/testing'
+import { Config } from 'conclave'
 import { expect, onTestFinished, test } from 'vitest'
 import { outputSchemas } from '../../packages/conclave/dist/cli/commands/schema/output-schemas.js'
 import { ask, CONCLAVE, isRunning, useScenes, web } from '../cluster/agent/scene.ts'
@@ -19,9 +20,21 @@ const HOST = hostname()
 const open = useScenes()
 type Scene = Awaited<ReturnType<typeof open>>
 
+/** `doctor` and `locks` cover all clusters. */
+const clusterOption = (command: string, name: string) =>
+  ['doctor', 'locks'].includes(command) ? [] : ['--cluster', name]
+
 /** Starts a command on a terminal of 100 columns, which `script` provides. */
 function startOnTerminal({ connect, name, path }: Scene, command: string, ...args: string[]): TestProcess {
-  const words = [process.execPath, CONCLAVE, command, '--connect', connect, '--cluster', name, ...args]
+  const words = [
+    process.execPath,
+    CONCLAVE,
+    command,
+    '--connect',
+    connect,
+    ...clusterOption(command, name),
+    ...args,
+  ]
   const line = `stty cols 100; exec ${words.map(word => forShell(word)).join(' ')}`
   const started = new TestProcess('script', ['-qfec', line, '/dev/null'], {
     cwd: path(''),
@@ -38,8 +51,14 @@ async function onTerminal(scene: Scene, words: string, exitCode = 0): Promise<st
   return started.stdout
 }
 
-async function inPipe({ conclave }: Scene, words: string) {
-  const started = conclave(words)
+async function inPipe({ connect, name, path }: Scene, words: string) {
+  const [command, ...args] = words.split(' ')
+  const started = new TestProcess(
+    process.execPath,
+    [CONCLAVE, command!, '--connect', connect, ...clusterOption(command!, name), ...args],
+    { cwd: path(''), env: { TMPDIR: path('') } },
+  )
+  onTestFinished(async () => void (await started.terminate()))
   return { code: (await started.ended).code, stdout: started.stdout, stderr: started.stderr }
 }
 
@@ -112,12 +131,12 @@ test(
 )
 
 test(
-  'first screen - a failed restart names the replica on a terminal',
+  'first screen - restart and doctor name a failing replica, except in a pipe',
   { tags: ['ci', 'linux'] },
   async () => {
     const scene = await open({ 'app.cjs': web('') })
     await scene.agent([process.execPath, scene.path('app.cjs')], { name: 'shop' })
-    await scene.untilUp(1)
+    const [old] = await scene.untilUp(1)
     scene.write('app.cjs', 'process.exit(3)')
     expect(await onTerminal(scene, 'restart --name shop', 1)).toContain(
       `the new shop.0 on ${HOST} has failed`,
@@ -128,6 +147,28 @@ test(
         `on ${HOST}, the restart has stopped, because the new replica 0 has failed`,
       ),
     })
+
+    process.kill(old!.pid!, 'SIGKILL')
+    await eventually(async () => (await scene.cluster.status()).programs![0]!.problem)
+    expect(await onTerminal(scene, 'doctor', 1)).toContain(`shop.0 on ${HOST} is in a crash loop`)
+    for (const words of ['doctor', 'doctor --json'])
+      expect((await inPipe(scene, words)).stdout).toContain(`on ${HOST}, replica 0 is in a crash loop`)
+  },
+)
+
+test(
+  'first screen - locks names the replicas, except in a pipe and for a TTL lock',
+  { tags: ['ci', 'linux'] },
+  async () => {
+    const scene = await open()
+    await scene.agent([process.execPath, BUSY], { name: 'till' })
+    const owner = `${HOST}:${(await leaderOf(scene)).pid}`
+    const name = `till.0 on ${HOST}`
+    const named = await onTerminal(scene, 'locks')
+    for (const text of [`held by ${name}, which`, `led by ${name} for`, `held by ${owner} for`])
+      expect(named).toContain(text)
+    const { stdout } = await inPipe(scene, 'locks')
+    for (const text of [`held by ${owner}, which`, `led by ${owner} for`]) expect(stdout).toContain(text)
   },
 )
 
@@ -200,6 +241,26 @@ test(
         clip: { x: 0, y: 0, ...LAPTOP },
       })
     await expectGoodLooks(page, 'service-failover')
+  },
+)
+
+test(
+  'first screen - the dashboard names the replica behind an instance, a lock and a rejection',
+  { tags: ['browser'] },
+  async () => {
+    const scene = await open()
+    const up = scene.conclave(['up', ...'--name till -n 1 -- node'.split(' '), BUSY])
+    await using browser = await launchBrowser()
+    const page = await browser.newPage({ viewport: LAPTOP })
+    page.setDefaultTimeout(PATIENCE_MS)
+    await page.goto(await eventually(() => /The dashboard is at (\S+)/.exec(up.stderr)?.[1]))
+    await leaderOf(scene)
+    await new Config(scene.cluster.zk, 'limits').set({ max: 'many' })
+    await page.getByRole('link', { name: 'Services & locks' }).click()
+    const name = `till.0 on ${HOST}`
+    await page.getByRole('cell', { name, exact: true }).waitFor()
+    await page.locator('.holds').getByText(name).waitFor()
+    await page.locator('.failure li').getByText(name).waitFor()
   },
 )
 

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { reduceEvent } from '../src/http/figure-views.ts'
 import { MAX_GONE_ALIASES, NameBook } from '../src/model/name-book.ts'
 import { findTroubles } from '../src/troubles/find-troubles.ts'
 import { nameTroubles } from '../src/troubles/name-troubles.ts'
@@ -35,4 +36,12 @@ test('replica names - a trouble keeps its texts, and gains texts with names', ()
   })
   expect(dead).toMatchObject({ title: 'node-1 has died', withNames: { title: 'shop.2 on a has died' } })
   expect(sick).not.toHaveProperty('withNames')
+})
+
+test('replica names - cover service instances, which the scope figures does not see', () => {
+  const book = new NameBook()
+  const copies = [{ name: 'node-1', place: 2, instances: ['shop/7f3a'] }]
+  book.onStatus({ workers: [], agents: [{ program: 'shop', host: 'a', copies }] })
+  expect(book.names['shop/7f3a']?.name).toBe('shop.2 on a')
+  expect(Object.keys(reduceEvent('view', { replicaNames: book.names }).replicaNames)).toEqual(['node-1'])
 })
