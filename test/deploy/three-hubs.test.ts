@@ -17,7 +17,7 @@ test(
     for (const cap of caps) onTestFinished(() => cap[Symbol.asyncDispose]())
     await using site = new HubSite([...HUBS, 'web', 'queue.internal'])
     onTestFailed(() => void process.stderr.write(site.logs))
-    const command = blockOf('high-availability', 'hub --data')
+    const command = blockOf('high-availability', 'hub --data /data --peers')
     const made = await site.run('hub2', blockOf('high-availability', 'hub init --data'))
     const {
       CONCLAVE_CONNECT,
