@@ -96,7 +96,7 @@ describe.concurrent('deadlocks', () => {
 
   test('a task module with its own copy of the package lends its slot too', async () => {
     await using scene = await TaskCluster.start()
-    for (const name of ['core', 'protocol', 'client', 'recipes', 'discovery', 'cluster'])
+    for (const name of ['core', 'protocol', 'client', 'recipes', 'discovery', 'supervisor', 'cluster'])
       for (const part of ['package.json', 'dist'])
         cpSync(
           new URL(`../../../packages/${name}/${part}`, import.meta.url),
