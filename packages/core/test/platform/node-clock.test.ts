@@ -4,7 +4,11 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 const DAY_MS = 86_400_000
 
 beforeEach(() => void vi.useFakeTimers())
-afterEach(() => void vi.useRealTimers())
+afterEach(() => {
+  // Forget the spies first. Otherwise, `restoreAllMocks` in a later file would put the fake `setTimeout` back.
+  vi.restoreAllMocks()
+  vi.useRealTimers()
+})
 
 test('timer - it can be longer than those of Node.js', () => {
   const fired: string[] = []
@@ -22,7 +26,6 @@ test('timer - a deadline that has passed gives no negative delay, of which Node.
   const callback = vi.fn()
   nodeClock.setTimer(-2.5, callback)
   expect(setTimeout.mock.calls).toEqual([[callback, 0]])
-  setTimeout.mockRestore()
   vi.advanceTimersByTime(1)
   expect(callback).toHaveBeenCalledOnce()
 })
