@@ -155,6 +155,7 @@ describe("the operator's week", { tags: [releaseTag(OLD)] }, () => {
         await openDashboards(week)
         if (machines.length === 1) {
           await refuseSecondHub(week)
+          await runStaging(week, web)
           await readLog(week)
         }
         await changeVersion(week, web, OLD)
@@ -280,6 +281,22 @@ async function refuseSecondHub({ site }: Week): Promise<void> {
       advice,
     )
   }
+}
+
+/** The guide of 0.8.0 adds a second hub to the same machine with these commands, so they must keep working. */
+const ADD_STAGING = String.raw`
+(umask 077 && conclave hub init --address queue.internal:7100 | tee staging.env | grep ^CONCLAVE_HUB_ >/etc/conclave-staging.env)
+printf 'CONCLAVE_HUB_%s\n' PORT=7100 DATA=/var/lib/conclave/staging BACKUPS=/var/lib/conclave/staging-backups >>/etc/conclave-staging.env
+sed s/conclave-hub.env/conclave-staging.env/ /etc/systemd/system/conclave-hub.service >/etc/systemd/system/conclave-staging.service
+systemctl enable --now conclave-staging`.trim()
+
+async function runStaging(week: Week, web: Application): Promise<void> {
+  await week.machines[0]!.follow(ADD_STAGING)
+  const staging = { ...week, secrets: week.site.variablesIn('staging.env') }
+  await operate(staging, 'conclave queues add trial echo --input null')
+  expect(await operate(staging, 'conclave queues list')).toMatch(/^(?![^]*shop)[^]*trial/)
+  expect(await operate(week, 'conclave queues list')).not.toContain('trial')
+  expect(await web.ask('echoLarge', 1)).toBe(true)
 }
 
 async function readLog(week: Week): Promise<void> {
