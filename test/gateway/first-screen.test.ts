@@ -184,7 +184,9 @@ test(
     const ambiguous = await inPipe(scene, 'drain shop.0')
     expect(ambiguous.code).toBe(2)
     for (const { name } of copies.filter(({ place }) => place === 0)) expect(ambiguous.stderr).toContain(name)
-    expect((await inPipe(scene, `drain shop.1 on ${HOST}`)).stderr).toContain(`shop.1 on ${HOST} is empty.`)
+    expect((await inPipe(scene, `drain shop.1 on ${HOST}`)).stderr).toContain(
+      `shop.1 on ${HOST} has stopped.`,
+    )
     expect(copies.filter(({ pid }) => !isRunning(pid))).toMatchObject([{ place: 1 }])
     expect((await inPipe(scene, 'drain shop.1 --undo')).stderr).toBe(`shop.1 on ${HOST} gets work again.\n`)
     await scene.untilUp(3)

@@ -63,8 +63,9 @@ async function drain(words: readonly string[], options: DrainOptions, command: C
     } finally {
       await observer.close()
     }
-    if (replica?.copy.isNode) say(`${name} has no tasks left. It gets tasks again with --undo.`)
-    else say(`${name} is empty. You can stop it now, or let it work again with --undo.`)
+    if (replica === undefined) say(`${name} is empty. You can stop it now, or let it work again with --undo.`)
+    else if (replica.copy.isNode) say(`${name} has no tasks left. It gets tasks again with --undo.`)
+    else say(`${name} has stopped. It starts again with --undo.`)
   })
 }
 
