@@ -120,7 +120,9 @@ describe('chart', { tags: ['kubernetes'] }, () => {
     expect(env.filter(({ name }) => name === 'CONCLAVE_LOG_FORMAT')).toMatchObject([{ value: 'text' }])
     expect(env).toContainEqual({ name: 'NODE_OPTIONS', value: '--max-old-space-size=750' })
     expect(objects['PodMonitor/shop-gateway'].metadata.labels.release).toBe('prometheus')
-    expect(objects['PrometheusRule/shop-alerts'].spec.groups[0].rules).toHaveLength(19)
+    expect(objects['PrometheusRule/shop-alerts'].spec.groups[0].rules.map(({ alert }) => alert)).toEqual(
+      readText('deploy/monitoring/alerts.yaml').match(/(?<=- alert: )\w+/g),
+    )
     expect(objects['ConfigMap/shop-dashboard'].data['conclave.json']).toBe(
       readText('deploy/monitoring/dashboard.json'),
     )
