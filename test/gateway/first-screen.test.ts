@@ -127,6 +127,10 @@ test(
       stderr: expect.stringContaining('keeps running'),
     })
     expect(await onTerminal(scene, 'status')).toMatch(new RegExp(`^shop.${old.place} on .* drained `, 'm'))
+    const drain = startOnTerminal(scene, 'drain', HOST)
+    await eventually(() =>
+      expect(drain.stdout).toMatch(/shop\.\d on \S+ leads the queues, and no other node/),
+    )
   },
 )
 

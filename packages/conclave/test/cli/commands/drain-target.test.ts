@@ -1,6 +1,11 @@
 import { ReplicaDirectory } from '@conclave/cluster'
 import { expect, test } from 'vitest'
-import { joinName, targetToDrain, targetToUndrain } from '../../../src/cli/commands/drain/drain-target.ts'
+import {
+  describeNoUndo,
+  joinName,
+  targetToDrain,
+  targetToUndrain,
+} from '../../../src/cli/commands/drain/drain-target.ts'
 
 const agent = (host: string, ...ids: string[]) => ({
   program: 'shop',
@@ -51,4 +56,14 @@ test('drain - takes a name without quotes, but not two names', () => {
   for (const name of ['a', 'shop.2 on a', 'replica 2', 'replica 2 on a'])
     expect(joinName(name.split(' '))).toBe(name)
   expect(() => joinName(['a', 'b'])).toThrow('drain takes one name')
+})
+
+test.each([
+  [['a'], true, 'the whole host of shop.1 is drained, so pass a instead.'],
+  [['b0', 'gone'], true, 'shop.1 was not drained. These are drained: shop.0 on b, gone.'],
+  [['b0', 'gone'], false, 'shop.1 was not drained.'],
+  [[], true, 'shop.1 was not drained.'],
+])('drain - a futile --undo explains itself while %j are drained (terminal: %s)', (ids, usesNames, text) => {
+  const drained = ids.map(name => ({ name }))
+  expect(describeNoUndo('shop.1', { drained }, directory, usesNames)).toBe(`Nothing has changed: ${text}`)
 })

@@ -1,10 +1,11 @@
-import type { ClusterStatus } from '@conclave/cluster'
+import type { ClusterStatus, ReplicaDirectory as Directory } from '@conclave/cluster'
 import { Command } from 'commander'
 import { addConnectionOptions } from '../../input/connection-options.ts'
 import { clusterOption } from '../../input/options.ts'
 import { declareDeadLine, describeAbsence, say } from '../../terminal/output.ts'
 import { withCluster, type ClusterValues } from '../../connecting/with-cluster.ts'
-import { joinName, targetToDrain, targetToUndrain } from './drain-target.ts'
+import { messagesUseNames } from '../../terminal/describe-replica.ts'
+import { describeNoUndo, joinName, targetToDrain, targetToUndrain } from './drain-target.ts'
 
 interface DrainOptions extends ClusterValues {
   readonly undo?: true
@@ -48,14 +49,15 @@ async function drain(words: readonly string[], options: DrainOptions, command: C
     if (options.undo) {
       await cluster.undrain(id)
       const wasDrained = status.drained.some(each => each.name === id)
-      return say(wasDrained ? `${name} gets work again.` : `Nothing has changed: ${name} was not drained.`)
+      return say(wasDrained ? `${name} gets work again.` : describeNoUndo(name, status, directory))
     }
     say(`${name} gets no more work. Ctrl-C ends only this wait.`)
     if (replica?.copy.isNode)
       say('It is a worker, so it gets no more tasks, but keeps running and serving requests.')
+    const names = replica !== undefined || messagesUseNames() ? directory : undefined
     const observer = await cluster.observe()
     try {
-      for (const tell of [absenceTeller(id), lastLeaderTeller(id, replica?.name)]) {
+      for (const tell of [absenceTeller(id), lastLeaderTeller(id, names)]) {
         tell(observer.status)
         observer.on('status', tell)
       }
@@ -64,7 +66,8 @@ async function drain(words: readonly string[], options: DrainOptions, command: C
       await observer.close()
     }
     if (replica === undefined) say(`${name} is empty. You can stop it now, or let it work again with --undo.`)
-    else if (replica.copy.isNode) say(`${name} has no tasks left. It gets tasks again with --undo.`)
+    else if (replica.copy.isNode)
+      say(`${name} has no tasks left. It gets tasks again with --undo, or when it is replaced.`)
     else say(`${name} has stopped. It starts again with --undo.`)
   })
 }
@@ -89,14 +92,15 @@ function absenceTeller(name: string): (status: ClusterStatus) => void {
 }
 
 /** Says once that the drain waits because no other node could take over from the leader. */
-function lastLeaderTeller(name: string, replicaName: string | undefined): (status: ClusterStatus) => void {
+function lastLeaderTeller(name: string, names: Directory | undefined): (status: ClusterStatus) => void {
   let hasTold = false
   return status => {
-    if (hasTold || !isLastLeader(name, status)) return
+    if (hasTold || status.leader === null || !isLastLeader(name, status)) return
     hasTold = true
-    say(
-      `${replicaName ?? status.leader?.nodeId} is the leader, and no other node can take over. The drain waits for such a node, or for --undo.`,
-    )
+    const { nodeId } = status.leader
+    const office =
+      names === undefined ? `${nodeId} is the leader` : `${names.nameOf(nodeId)} leads the queues`
+    say(`${office}, and no other node can take over. The drain waits for such a node, or for --undo.`)
   }
 }
 

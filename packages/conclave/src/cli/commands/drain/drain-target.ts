@@ -55,6 +55,22 @@ export function targetToUndrain(
   )
 }
 
+/** Says why `--undo` has changed nothing, and which name it needs instead. */
+export function describeNoUndo(
+  name: string,
+  { drained }: Members,
+  directory: ReplicaDirectory,
+  usesNames: boolean = messagesUseNames(),
+): string {
+  const ids = drained.map(each => each.name)
+  const host = directory.named(name).find(replica => ids.includes(replica.host))?.host
+  if (host !== undefined)
+    return `Nothing has changed: the whole host of ${name} is drained, so pass ${host} instead.`
+  const unchanged = `Nothing has changed: ${name} was not drained.`
+  if (!usesNames || ids.length === 0) return unchanged
+  return `${unchanged} These are drained: ${listNodes(ids.map(id => directory.nameOf(id)))}.`
+}
+
 /** During a restart, the old and the new replica share an ID unless they are nodes. */
 function onlyOne(name: string, replicas: readonly NamedReplica[]): DrainTarget | undefined {
   const [replica] = replicas
