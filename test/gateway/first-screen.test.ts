@@ -178,7 +178,7 @@ test(
 
 test(
   'first screen - drain takes the name of a replica, and refuses an ambiguous name',
-  { tags: ['ci'] },
+  { tags: ['ci', 'linux'] },
   async () => {
     const scene = await open()
     const command = [process.execPath, '-e', web('')]
@@ -194,6 +194,8 @@ test(
     expect(copies.filter(({ pid }) => !isRunning(pid))).toMatchObject([{ place: 1 }])
     expect((await inPipe(scene, 'drain shop.1 --undo')).stderr).toBe(`shop.1 on ${HOST} gets work again.\n`)
     await scene.untilUp(3)
+    await inPipe(scene, `drain ${HOST}`)
+    expect(await onTerminal(scene, 'status')).toContain('warning: shop: nothing serves it')
   },
 )
 

@@ -49,6 +49,10 @@ const ELECTION = {
   next: { id: 'a:101' },
 }
 const CRASHED = { restarts: 1, lastCrash: { atMs: NOW_MS - 3_500_000, cause: 'exit code 3' } }
+const ALL_DRAINED = [
+  '1 warning: shop has 0 of 0 replicas ready',
+  '  warning: shop: nothing serves it, because its replicas or hosts are drained',
+]
 const linesOf = (status: object): string[] =>
   describeForTerminal({ ...EMPTY, ...status }, 100).escaped.split('\n')
 
@@ -110,6 +114,13 @@ test.each<[object, string[]]>([
     ],
   ],
   [{ elections: [ELECTION] }, ['Healthy: shop has a leader', '']],
+  [
+    { elections: [ELECTION], candidates: ['hub'], leader: { nodeId: 'hub', fencingToken: 1n } },
+    ['Healthy: shop has a leader', ''],
+  ],
+  [shop([replica(0, { state: 'drained' })], { ready: 0, desired: 0 }), ALL_DRAINED],
+  [{ ...shop([]), drained: [{ name: 'a' }] }, ALL_DRAINED],
+  [{ ...shop([]), drained: [{ name: 'b' }] }, ['Healthy: shop has 0 of 0 replicas ready', '']],
 ])('status - opens with the verdict: %#', (status, lines) => {
   expect(linesOf(status).slice(0, 2)).toEqual(lines)
 })

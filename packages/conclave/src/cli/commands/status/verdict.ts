@@ -1,4 +1,4 @@
-import { findProblems, withNamedProblem, type ReplicaDirectory } from '@conclave/cluster'
+import { findProblems, withNamedProblem, type ProgramInfo, type ReplicaDirectory } from '@conclave/cluster'
 import { formatEndpoint } from '@conclave/core'
 import { waitsOf } from '../../connecting/live-jobs.ts'
 import { describeMixedCode } from '../../terminal/describe-code.ts'
@@ -54,7 +54,8 @@ function summaryOf(status: ObservedStatus): string {
   if (first === undefined) {
     const { candidates, workers, elections = [] } = status
     const nodes = new Set([...candidates, ...workers.map(({ nodeId }) => nodeId)]).size
-    if (nodes > 0 || elections.length === 0) return `cluster ${status.cluster} has ${count(nodes, 'node')}`
+    if (workers.length > 0 || elections.length === 0)
+      return `cluster ${status.cluster} has ${count(nodes, 'node')}`
     const led = elections.filter(({ leader }) => leader !== null).length
     if (elections.length > 1) return `${led} of ${elections.length} elections have a leader`
     return `${electionName(elections[0]!.path)} has ${led === 0 ? 'no' : 'a'} leader`
@@ -82,6 +83,11 @@ function ofPrograms(status: ObservedStatus, { replicas }: ReplicaDirectory): rea
         `${nameOfProgram(each)}: ${each.desired - each.ready} of ${count(each.desired, 'replica')} not ready`,
       ),
     )
+  const drained = ownProgramsOf(status)
+    .filter(each => each.problem === undefined && isWhollyDrained(each, status))
+    .map(each =>
+      warning(`${nameOfProgram(each)}: nothing serves it, because its replicas or hosts are drained`),
+    )
   const unready = replicas.flatMap(({ name, copy: { state, problem: reason } }) =>
     state === 'up' && reason !== undefined && !reported.some(({ text }) => text.includes(`${name} `))
       ? warning(`${name} is unready: ${reason}`)
@@ -90,7 +96,19 @@ function ofPrograms(status: ObservedStatus, { replicas }: ReplicaDirectory): rea
   const unreachable = programs.flatMap(each =>
     each.unreachable === undefined ? [] : warning(each.unreachable),
   )
-  return [...reported, ...shortfalls, ...unready, ...unreachable]
+  return [...reported, ...shortfalls, ...drained, ...unready, ...unreachable]
+}
+
+/** Drained replicas do not count as desired, so such a program has no shortfall. */
+function isWhollyDrained(
+  { name, desired, isStopped }: ProgramInfo,
+  { agents, drained }: ObservedStatus,
+): boolean {
+  if (desired > 0 || isStopped) return false
+  const own = agents.filter(({ program = null }) => program === name)
+  const isDrained = ({ host, copies = [] }: (typeof own)[number]): boolean =>
+    drained.some(each => each.name === host) || copies.some(({ state }) => state === 'drained')
+  return own.length > 0 && own.every(isDrained)
 }
 
 function ofNodes(status: ObservedStatus): readonly Concern[] {
