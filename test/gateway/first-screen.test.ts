@@ -20,25 +20,17 @@ const HOST = hostname()
 const open = useScenes()
 type Scene = Awaited<ReturnType<typeof open>>
 
-/** `doctor` and `locks` cover all clusters. */
+/** These commands cover all clusters. */
 const clusterOption = (command: string, name: string) =>
-  ['doctor', 'locks'].includes(command) ? [] : ['--cluster', name]
+  ['doctor', 'locks', 'config', 'services'].includes(command) ? [] : ['--cluster', name]
 
 /** Starts a command on a terminal of 100 columns, which `script` provides. */
 function startOnTerminal({ connect, name, path }: Scene, command: string, ...args: string[]): TestProcess {
-  const words = [
-    process.execPath,
-    CONCLAVE,
-    command,
-    '--connect',
-    connect,
-    ...clusterOption(command, name),
-    ...args,
-  ]
+  const words = [process.execPath, CONCLAVE, command, ...clusterOption(command, name), ...args]
   const line = `stty cols 100; exec ${words.map(word => forShell(word)).join(' ')}`
   const started = new TestProcess('script', ['-qfec', line, '/dev/null'], {
     cwd: path(''),
-    env: { NO_COLOR: '1', TMPDIR: path(''), SHELL: '/bin/sh' },
+    env: { CONCLAVE_CONNECT: connect, NO_COLOR: '1', TMPDIR: path(''), SHELL: '/bin/sh' },
   })
   onTestFinished(async () => void (await started.terminate()))
   return started
@@ -55,7 +47,7 @@ async function inPipe({ connect, name, path }: Scene, words: string) {
   const [command, ...args] = words.split(' ')
   const started = new TestProcess(
     process.execPath,
-    [CONCLAVE, command!, '--connect', connect, ...clusterOption(command!, name), ...args],
+    [CONCLAVE, command!, ...args, '--connect', connect, ...clusterOption(command!, name)],
     { cwd: path(''), env: { TMPDIR: path('') } },
   )
   onTestFinished(async () => void (await started.terminate()))
@@ -161,7 +153,7 @@ test(
 )
 
 test(
-  'first screen - locks names the replicas, except in a pipe and for a TTL lock',
+  'first screen - locks, config and services name the replicas, except in a pipe and for a TTL lock',
   { tags: ['ci', 'linux'] },
   async () => {
     const scene = await open()
@@ -173,6 +165,15 @@ test(
       expect(named).toContain(text)
     const { stdout } = await inPipe(scene, 'locks')
     for (const text of [`held by ${owner}, which`, `led by ${owner} for`]) expect(stdout).toContain(text)
+
+    await new Config(scene.cluster.zk, 'limits').set({ max: 'many' })
+    await eventually(async () =>
+      expect((await inPipe(scene, 'config get limits')).stderr).toContain(`${owner}  max`),
+    )
+    for (const words of ['config get limits', 'config list'])
+      expect(await onTerminal(scene, words)).toContain(`${name}  max`)
+    expect(await onTerminal(scene, 'services list till')).toContain(`up  ${name}`)
+    expect((await inPipe(scene, 'services list till')).stdout).toMatch(/ up\n$/)
   },
 )
 

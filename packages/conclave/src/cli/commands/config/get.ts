@@ -35,7 +35,7 @@ async function get(
     const problem = await storedNumberProblem(zk, config.path)
     if (problem !== undefined) say(`Warning: ${problem}. 'conclave zk get' prints the stored digits.`)
     const rejections = await readRejections(zk, config.path, current.version)
-    if (options.json !== true) reportRejections(name, rejections)
+    if (options.json !== true) await reportRejections(zk, name, rejections)
     const output = await LineWriter.open(undefined)
     if (options.json === true) await output.write(jsonLine({ ...versionAsJson(current), value, rejections }))
     else if (field !== undefined && typeof value === 'string') await output.write(value)

@@ -33,6 +33,7 @@ async function list(options: ListOptions, command: Command): Promise<void> {
       ...options,
       whenEmpty: "There is no configuration: 'conclave config set' creates one.",
     })
-    if (options.json !== true) for (const { name, rejections } of configs) reportRejections(name, rejections)
+    if (options.json !== true)
+      for (const { name, rejections } of configs) await reportRejections(zk, name, rejections)
   })
 }

@@ -17,16 +17,20 @@ export function listCommand(): Command {
 }
 
 async function list(service: string | undefined, options: ListOptions, command: Command): Promise<void> {
-  await withRegistry(options, command, async registry => {
+  await withRegistry(options, command, async (registry, zk) => {
     const names = service === undefined ? (await registry.serviceNames()).toSorted() : [service]
     if (names.length === 0 && options.json !== true) say('No service is registered.')
+    const usesNames = process.stdout.isTTY && options.json !== true
+    const directory = usesNames ? await (await import('@conclave/cluster')).readReplicas(zk) : undefined
     const output = await LineWriter.open(undefined)
     for (const name of names) {
       const instances = (await registry.list(name)).toSorted((a, b) => (a.id < b.id ? -1 : 1))
       if (options.json !== true)
         await output.write(shown`${name}${instances.length === 0 ? '  no instances' : ''}`)
       for (const instance of instances) {
-        await output.write(options.json ? jsonLine(instance) : shown`  ${describeInstance(instance)}`)
+        const replica = directory?.aliases.get(`${name}/${instance.id}`)
+        const line = shown`  ${describeInstance(instance)}${replica === undefined ? '' : `  ${replica.name}`}`
+        await output.write(options.json ? jsonLine(instance) : line)
       }
     }
     await output.end()
