@@ -174,6 +174,10 @@ test(
       expect(await onTerminal(scene, words)).toContain(`${name}  max`)
     expect(await onTerminal(scene, 'services list till')).toContain(`up  ${name}`)
     expect((await inPipe(scene, 'services list till')).stdout).toMatch(/ up\n$/)
+
+    const top = startOnTerminal(scene, 'top')
+    await eventually(() => expect(top.stdout).toMatch(/1 program\. Ctrl-C[^]*till/))
+    expect(top.stdout).not.toContain('NODE')
   },
 )
 

@@ -103,20 +103,26 @@ async function top(options: TopValues, command: Command): Promise<void> {
         inOffice?.isStandIn === true
           ? `${directory.nameOf(inOffice.nodeId)} stands in for the leader`
           : elected
-      const head = `${first}, ${count(running, 'job')} running. Ctrl-C ends this.`
+      const programs = ownProgramsOf(status).map(withNamedProblem)
+      const hasOnlyPrograms = programs.length > 0 && leader === null && reports.length === 0 && running === 0
+      const summary = hasOnlyPrograms
+        ? count(programs.length, 'program')
+        : `${first}, ${count(running, 'job')} running`
+      const head = `${summary}. Ctrl-C ends this.`
       const rows = directory
         .inOrder(reports, ({ nodeId }) => nodeId)
         .map(report => ({ ...report, nodeId: directory.nameOf(report.nodeId) }))
-      const table = formatTable(columnsOf(reports), rows, { maxWidth: process.stdout.columns })
+      const table = hasOnlyPrograms
+        ? []
+        : [formatTable(columnsOf(reports), rows, { maxWidth: process.stdout.columns })]
       const notes = absencesOf(live).map(line => paint(directory.inText(line), 'bad'))
-      const programs = ownProgramsOf(status).map(withNamedProblem)
       const above =
         programs.length === 0
           ? []
           : [...programTable(programs, findProblems({ programs }), process.stdout.columns), '']
       // Clear the screen from the top, so that the table stays in its place.
       process.stdout.write(
-        shown`\u001b[H\u001b[J${head}\n\n${joinShown([...above, table, ...notes], '\n')}\n`.escaped,
+        shown`\u001b[H\u001b[J${head}\n\n${joinShown([...above, ...table, ...notes], '\n')}\n`.escaped,
       )
     }
     draw()
