@@ -254,6 +254,17 @@ test(
         clip: { x: 0, y: 0, ...LAPTOP },
       })
     await expectGoodLooks(page, 'service-failover')
+
+    const drained = copies[0]!
+    await scene.cluster.drain(drained.name)
+    await page.getByText(`shop.${drained.place} on ${HOST} gets no work`).waitFor()
+    process.kill(drained.pid!, 'SIGKILL')
+    await page.getByText(`${drained.name} gets no work`).waitFor()
+
+    await scene.cluster.queue('other').work({ idle: () => {} })
+    await eventually(async () =>
+      expect((await page.locator('.node .place').allTextContents()).sort()).toEqual(['', '0', '1', '2']),
+    )
   },
 )
 

@@ -6,6 +6,7 @@ type ReplicaName = NonNullable<ClusterView['replicaNames']>[string]
 
 /** Finds what people call the process with a node ID or a `host:pid`. A process that is no replica keeps that identifier. */
 export interface Names {
+  readonly hasReplicas: boolean
   readonly find: (identifier: string) => ReplicaName | undefined
   /** `shop.2 on host-1`. */
   readonly full: (identifier: string) => string
@@ -17,6 +18,7 @@ export function namesOf({ replicaNames = {} }: Pick<ClusterView, 'replicaNames'>
   const find: Names['find'] = identifier =>
     Object.hasOwn(replicaNames, identifier) ? replicaNames[identifier] : undefined
   return {
+    hasReplicas: Object.keys(replicaNames).length > 0,
     find,
     full: identifier => find(identifier)?.name ?? identifier,
     short: identifier => find(identifier)?.shortName ?? identifier,

@@ -53,7 +53,7 @@ export function Fleet({ view, withoutService }: FleetSectionProps): JSX.Element 
           <Agents fleet={fleet} onWritten={onWritten} />
         )}
         {drained.map(each => (
-          <Drained key={each.name} {...each} onWritten={onWritten} />
+          <Drained key={each.name} {...each} agents={agents} onWritten={onWritten} />
         ))}
         <RotateSecret />
       </section>
@@ -149,11 +149,14 @@ function DrainHost({ host, confirm, onWritten }: DrainHostProps): JSX.Element {
 interface DrainedProps {
   readonly name: string
   readonly isEmpty: boolean
+  readonly agents: FleetState['agents']
   readonly onWritten: () => void
 }
 
-function Drained({ name, isEmpty, onWritten }: DrainedProps): JSX.Element {
-  const label = useNames().full(name)
+function Drained({ name, isEmpty, agents, onWritten }: DrainedProps): JSX.Element {
+  const { full } = useNames()
+  // An exited replica keeps its ID here, because its replacement has the same name and is not drained.
+  const label = agents.some(({ copies }) => copies?.some(copy => copy.name === name)) ? full(name) : name
   const { isBusy, failure, act } = useAction()
   return (
     <p class="drained">

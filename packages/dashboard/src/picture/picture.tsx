@@ -152,13 +152,16 @@ const MAX_SEGMENTS = 24
 
 function NodeMark({ node, busy, x, y, column, onOpen, onHover }: NodeMarkProps): JSX.Element {
   const { id, state, place } = node
-  const replica = useNames().find(id)
+  const { find, hasReplicas } = useNames()
+  const replica = find(id)
+  // Other nodes get no number beside replicas, because their place in the election would look like a replica number.
+  const numeral = hasReplicas ? replica?.place : place
   const segments = Math.min(node.slots, MAX_SEGMENTS)
   const lit = Math.min(segments, Math.ceil((busy * segments) / Math.max(1, node.slots)))
   const isLeader = (node.role === 'leader' || node.isStandIn === true) && state !== 'dead'
   const condition = state === 'up' && (node.isSick || node.healthProblem !== undefined) ? 'sick' : state
   const isNext = node.isSuccessor === true && !isLeader && condition === 'up'
-  const office = node.isStandIn === true ? 'stands in' : replica === undefined ? 'leader' : 'leads queues'
+  const office = node.isStandIn === true ? 'stands in' : hasReplicas ? 'leads queues' : 'leader'
   const trouble = node.absence === undefined ? condition : 'absent'
   const says = isLeader ? office : trouble !== 'up' ? trouble : isNext ? 'next in line' : ''
   const onKeyDown = (event: TargetedKeyboardEvent<SVGGElement>): void => {
@@ -195,7 +198,7 @@ function NodeMark({ node, busy, x, y, column, onOpen, onHover }: NodeMarkProps):
         stroke-dasharray={`${'0.8 0.2 '.repeat(lit)}0 ${segments + 1}`}
       />
       <text class="place" y="5">
-        {SYMBOLS[state] ?? replica?.place ?? place}
+        {SYMBOLS[state] ?? numeral}
       </text>
       <text class="name" y="48">
         {fitted(replica?.shortName ?? id, column - 4)}
