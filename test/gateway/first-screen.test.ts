@@ -54,6 +54,13 @@ async function inPipe({ connect, name, path }: Scene, words: string) {
   return { code: (await started.ended).code, stdout: started.stdout, stderr: started.stderr }
 }
 
+/** Deletes the value afterwards, because the tests share a server, and a later replica would not start with it. */
+async function storeBadLimits({ cluster }: Scene): Promise<void> {
+  const limits = new Config(cluster.zk, 'limits')
+  await limits.set({ max: 'many' })
+  onTestFinished(() => limits.delete())
+}
+
 const leaderOf = ({ copies }: Scene) => eventually(async () => (await copies()).find(({ leads }) => leads))
 
 test(
@@ -166,7 +173,7 @@ test(
     const { stdout } = await inPipe(scene, 'locks')
     for (const text of [`held by ${owner}, which`, `led by ${owner} for`]) expect(stdout).toContain(text)
 
-    await new Config(scene.cluster.zk, 'limits').set({ max: 'many' })
+    await storeBadLimits(scene)
     await eventually(async () =>
       expect((await inPipe(scene, 'config get limits')).stderr).toContain(`${owner}  max`),
     )
@@ -279,7 +286,7 @@ test(
     page.setDefaultTimeout(PATIENCE_MS)
     await page.goto(await eventually(() => /The dashboard is at (\S+)/.exec(up.stderr)?.[1]))
     await leaderOf(scene)
-    await new Config(scene.cluster.zk, 'limits').set({ max: 'many' })
+    await storeBadLimits(scene)
     await page.getByRole('link', { name: 'Services & locks' }).click()
     const name = `till.0 on ${HOST}`
     await page.getByRole('cell', { name, exact: true }).waitFor()
