@@ -39,6 +39,8 @@ const relay = async response => [response.status, await response.text()]
 const query = () => [has('database') ? 500 : 200, replica]
 const mail = cluster.queue('mail')
 const RETRIES = { attempts: 40, backoff: { delayMs: 500, maxDelayMs: 500 } }
+/** A task must still have attempts left after a rollback, and 40 attempts last only 15 s. */
+const PATIENT_RETRIES = { ...RETRIES, attempts: 1_000 }
 let requests = 0
 const routes = {
   '/page': () => [200, replica],
@@ -48,7 +50,7 @@ const routes = {
   '/peer-data': () => shop.fetch('/data', { method: 'POST' }).then(relay),
   '/leader': () => shop.fetchLeader('/write', { method: 'POST' }).then(relay),
   '/write': () => shop.asLeader(() => (has('asLeader') ? [500, replica] : query())),
-  '/task': async () => [200, await (await mail.add('send', {}, RETRIES)).result()],
+  '/task': async () => [200, await (await mail.add('send', {}, PATIENT_RETRIES)).result()],
   '/bad-task': async () => [200, (await mail.add('send', { isBad: true }, RETRIES)).id],
 }
 
