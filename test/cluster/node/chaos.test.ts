@@ -166,7 +166,7 @@ function threeHosts(engine: HostEngine): void {
     // A producer needs a link to the leader, which only a process on a host can have.
     const runQueue = async (): Promise<void> => {
       const command = [process.execPath, queueBatch, cluster.options[1]!, `batch-${++batches}`]
-      const producer = cluster.hosts.start(HOSTS[batches % HOSTS.length]!, command)
+      const producer = cluster.startProducer(HOSTS[batches % HOSTS.length]!, command)
       onTestFinished(async () => void (await producer.kill()))
       expect(await producer.ended, producer.stderr).toMatchObject({ code: 0 })
       // Twenty tasks, the flow, and its two children.

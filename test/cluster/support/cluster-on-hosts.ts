@@ -143,7 +143,14 @@ export class ClusterOnHosts implements AsyncDisposable {
     this.#processes.set(`server ${host}`, server)
   }
 
-  /** The ids of the processes on a host that are not servers or agents: the nodes. */
+  /** Starts a producer, which the faults of nodes then spare. */
+  startProducer(host: number, command: readonly string[]): TestProcess {
+    const producer = this.hosts.start(host, command)
+    this.#processes.set(`producer ${host}`, producer)
+    return producer
+  }
+
+  /** The ids of the processes on a host that are not servers, agents or producers: the nodes. */
   nodesOn(host: number): readonly number[] {
     const others = new Set([...this.#processes.values()].map(({ pid }) => pid))
     return this.hosts.processesOn(host).filter(pid => !others.has(pid))
