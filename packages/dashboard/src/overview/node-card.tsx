@@ -62,8 +62,8 @@ export function NodeCard({ nodeId, view, figures, onClose }: NodeCardProps): JSX
     ['Processor', own === undefined ? '–' : `${Math.round(own.cpu * 100)} % of a core`],
     ['Uptime', node.startedAtMs === null ? '–' : duration(view.atMs - node.startedAtMs)],
     ['Process', String(node.pid)],
-    ['ID', nodeId],
   ]
+  if (replica !== undefined) facts.push(['ID', nodeId])
   const role = isLeader
     ? 'leads the queues'
     : node.absence !== undefined
