@@ -9,10 +9,17 @@
  */
 export const REWORDED_TEXTS = [
   ['the changed instances of web needs a new agent', 'the changed instances of web needs'],
+  ['Replica 1 on .* is unready', 'web.1 on .* is unready'],
 ]
 
 /** @type {readonly { file: string, test: string, reason: string, mayPass?: true }[]} */
 export const EXPECTED_DIFFERENCES = [
+  {
+    file: 'test/cluster/queues/deadlocks.test.ts',
+    test: 'deadlocks a task module with its own copy of the package lends its slot too',
+    reason:
+      'The test copies the dependencies of `@conclave/cluster` by hand, and so misses `@conclave/supervisor`.',
+  },
   {
     file: 'test/conclave/ecosystem/operate.test.ts',
     test: 'operate - stop and start reach all hosts through a hub, and need an operator',
