@@ -19,7 +19,8 @@ export class ReleaseFiles {
   readonly #options: ProgramOptions
   readonly #logger: Logger
   readonly #hasLink: boolean
-  readonly #memoryFile: string
+  /** Throws for a user without a home folder. Only `rollback` needs that folder, so the path is computed on demand. */
+  readonly #memoryFile: () => string
   /** The latest recipe that could be read. */
   #recipe: Recipe
   /** The recipe in the folder of the last good release, if the agent starts while another release is on disk. */
@@ -32,7 +33,8 @@ export class ReleaseFiles {
     this.#recipe = recipes?.first ?? { variables: {} }
     this.folder = new WorkingFolder(this.#recipe.folder)
     this.#hasLink = leadsThroughLink(this.folder.path)
-    this.#memoryFile = memoryFileOf(cluster, name, this.folder.path)
+    const { path } = this.folder
+    this.#memoryFile = () => memoryFileOf(cluster, name, path)
   }
 
   /** How to run the files on disk. */
@@ -162,7 +164,7 @@ export class ReleaseFiles {
     if (rejected?.path !== good.path) this.rejectedFolder = rejected?.info.folder
     try {
       const memory = { link: this.folder.path, good: good.path, rejected: [...paths].slice(-MAX_REJECTED) }
-      writeMemory(this.#memoryFile, memory)
+      writeMemory(this.#memoryFile(), memory)
     } catch (error) {
       this.#logger.log(
         'warn',
@@ -175,12 +177,12 @@ export class ReleaseFiles {
   }
 
   #recall(): ReleaseMemory {
-    return this.#options.rollback === true ? readMemory(this.#memoryFile) : { rejected: [] }
+    return this.#options.rollback === true ? readMemory(this.#memoryFile()) : { rejected: [] }
   }
 
   #forget(): void {
     try {
-      rmSync(this.#memoryFile, { force: true })
+      rmSync(this.#memoryFile(), { force: true })
     } catch {
       // An agent without `rollback` may have no folder for its state.
     }

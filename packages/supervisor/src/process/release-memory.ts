@@ -42,10 +42,7 @@ export function writeMemory(file: string, memory: ReleaseMemory): void {
 
 /** Returns the real folder to which the name `link` led in the last good release of any program that runs there, or below. @internal */
 export function lastGoodFolderOf(link: string): string | undefined {
-  const names = existsSync(stateFolder()) ? readdirSync(stateFolder()) : []
-  const folders = names
-    .filter(name => /^[\da-f]{16}\.json$/.test(name))
-    .map(name => join(stateFolder(), name))
+  const folders = listMemoryFiles()
     .sort((a, b) => changedAtMs(b) - changedAtMs(a))
     .flatMap(file => {
       const { link: own, good } = readMemory(file)
@@ -54,6 +51,17 @@ export function lastGoodFolderOf(link: string): string | undefined {
       return rest === '' ? good! : good!.slice(0, -rest.length - 1)
     })
   return folders.find(folder => existsSync(folder))
+}
+
+function listMemoryFiles(): string[] {
+  try {
+    return readdirSync(stateFolder())
+      .filter(name => /^[\da-f]{16}\.json$/.test(name))
+      .map(name => join(stateFolder(), name))
+  } catch {
+    // No agent has run here, or the user has no home folder.
+    return []
+  }
 }
 
 function changedAtMs(file: string): number {

@@ -58,7 +58,7 @@ export function listSavedLogs(): readonly SavedLog[] {
     attempt(() => readdirSync(folder), [])
       .filter(name => name.endsWith(extension))
       .map(name => join(folder, name))
-  return pathsIn(agentsFolder(), FOLDER_EXTENSION)
+  return attempt(() => pathsIn(agentsFolder(), FOLDER_EXTENSION), [])
     .flatMap(folder => pathsIn(folder, '.json'))
     .map(path => attempt(() => parseJson(readFileSync(path)), undefined))
     .filter(
