@@ -35,6 +35,32 @@ test("start offline - the guide's app serves after a reboot and a crash, and kee
   expect(pidsOf(agent).map(isRunning)).toEqual([false, true, true, true])
 })
 
+test('start offline - keeps a worker that the leader has released for the dead agent', async () => {
+  await using scene = new OfflineScene()
+  const [hub, port] = await Promise.all([scene.hub(), freePort()])
+  const up = () => scene.conclave(GUIDE_COMMAND.replace('3000', `${port} --session-timeout 30s`))
+  scene.write('app.js', `${GUIDE_APP}\nawait cluster.queue('idle').work({ idle() {} })`)
+  const first = up()
+  await printed(first, 'Look at it with')
+  await scene.run('scale 2 --name web')
+  await eventually(() => JSON.parse(readFileSync(scene.plans[0]!, 'utf8')).share === 2)
+  await hub.kill()
+  await first.kill()
+  const agent = up()
+  await eventually(() => pidsOf(agent).length === 2)
+
+  await scene.hub()
+  const { zk } = await scene.connect()
+  const shares = async () =>
+    Object.values(JSON.parse(String((await zk.getData('/conclave/default/plan')).data)).agents)
+  for (const expected of [[1, 1], [2]])
+    await eventually(async () => expect(await shares()).toEqual(expected), {
+      everyMs: 200,
+      timeoutMs: 120_000,
+    })
+  expect(pidsOf(agent).map(isRunning)).toEqual([true, true])
+})
+
 test('listen first - a release that passes its check but never connects fails its restart', async () => {
   await using scene = new OfflineScene()
   const [, port, deadPort] = await Promise.all([scene.hub(), freePort(), freePort()])

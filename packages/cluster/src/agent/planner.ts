@@ -14,10 +14,10 @@ import {
   type FleetState,
   type ListedAgent,
 } from '../operations/fleet/shares.ts'
-import { keepsSavedShare, type Assignment, type SavedPlan } from './saved-plan.ts'
+import { keepsSavedShare, listsPredecessor, type Assignment, type SavedPlan } from './saved-plan.ts'
 import { SeenHosts } from './seen-hosts.ts'
 
-/** An agent that stays listed for this long is no dead predecessor, but a second agent on this host. */
+/** How long the saved share may override a live plan. It covers a dead predecessor's session timeout, and then `RELEASE_MS`. */
 const PREDECESSOR_TIMEOUT_MS = 120_000
 
 export interface PlannerOptions {
@@ -45,6 +45,8 @@ export class Planner {
   #fleet: { readonly self: ListedAgent; readonly state: FleetState } | undefined
   /** Set by an offline start. */
   #resumed: SavedPlan | undefined
+  /** Stays set after the predecessor has left, because the leader's plan leaves a released worker out for `RELEASE_MS`. */
+  #hasMetPredecessor = false
   #hasOldLeader = false
 
   constructor(options: PlannerOptions) {
@@ -160,13 +162,14 @@ export class Planner {
     if (this.isOffline)
       this.#options.clock.setTimer(PREDECESSOR_TIMEOUT_MS, () => this.#forgetSavedPlan(), { unref: true })
     this.#fleet = { self, state }
-    if (
-      this.#share !== undefined &&
-      this.#resumed !== undefined &&
-      keepsSavedShare(this.#resumed, this.assignment!, state)
-    )
-      this.#share = Math.max(this.#share, this.#resumed.share ?? 0)
+    if (this.#resumed !== undefined) this.#keepSavedShare(this.#resumed, state)
     this.replan()
+  }
+
+  #keepSavedShare(saved: SavedPlan, state: FleetState): void {
+    this.#hasMetPredecessor ||= listsPredecessor(saved, state)
+    if (this.#share !== undefined && this.#hasMetPredecessor && keepsSavedShare(saved, this.assignment!))
+      this.#share = Math.max(this.#share, saved.share ?? 0)
   }
 
   #forgetSavedPlan(): void {

@@ -35,18 +35,21 @@ export function decideOffline({ share, target, isDrained, isStopped }: Assignmen
   return share === 0 ? { action: 'idle', reason: 'the target needed no replica here' } : { action: 'run' }
 }
 
-/**
- * Whether an agent that has started offline keeps at least its saved share. Returning servers list its dead predecessor until that
- * session expires, and split the host's share between the two. Healthy replicas would stop, only to start again seconds later.
- */
-export function keepsSavedShare(
+/** Whether the servers still list the agent that has saved the plan. They do so until its session expires. */
+export function listsPredecessor(
   saved: Assignment,
-  live: Assignment,
   { agents, plan }: Pick<FleetState, 'agents' | 'plan'>,
 ): boolean {
-  const isListed = saved.agentId in plan.agents || agents.some(({ agentId }) => agentId === saved.agentId)
+  return saved.agentId in plan.agents || agents.some(({ agentId }) => agentId === saved.agentId)
+}
+
+/**
+ * Whether an agent that has met its dead predecessor keeps at least its saved share. Returning servers split the host's share between
+ * the two. Healthy replicas would stop, only to start again seconds later.
+ */
+export function keepsSavedShare(saved: Assignment, live: Assignment): boolean {
   const hasSameTarget = saved.target?.min === live.target?.min && saved.target?.max === live.target?.max
-  return isListed && saved.agentId !== live.agentId && hasSameTarget && !live.isDrained && !live.isStopped
+  return saved.agentId !== live.agentId && hasSameTarget && !live.isDrained && !live.isStopped
 }
 
 const isSize = (value: unknown): boolean => isCount(value) && value <= MAX_NODES

@@ -5,6 +5,7 @@ import {
   decodeSavedPlan,
   encodeSavedPlan,
   keepsSavedShare,
+  listsPredecessor,
   type SavedPlan,
 } from '../../src/agent/saved-plan.ts'
 import { NO_PLAN } from '../../src/base/znodes/fleet-records.ts'
@@ -63,7 +64,9 @@ test.each<[string, Partial<SavedPlan>, boolean]>([
   ['old', { target: { min: 3, max: 3 } }, false],
 ])('saved plan - beside the agent %s and after %j, its share stays: %s', (listed, change, stays) => {
   const state = { agents: [], plan: { ...NO_PLAN, agents: { [listed]: 1 } } }
-  expect(keepsSavedShare(PLAN, { ...PLAN, agentId: 'new', ...change }, state)).toBe(stays)
+  expect(listsPredecessor(PLAN, state) && keepsSavedShare(PLAN, { ...PLAN, agentId: 'new', ...change })).toBe(
+    stays,
+  )
 })
 
 test('saved plan - startOffline needs a command', () => {
