@@ -43,7 +43,11 @@ describe('no home folder', { tags: ['ci', 'root'] }, () => {
       stage.spawn(['sh', '-c', script, process.execPath, stage.bin, ...words.split(' ')])
   }
 
-  test.each(['up --name app -n 1 -- node app.cjs', 'up apps.json'])('%s runs and restarts', async words => {
+  test.each([
+    'up --name app -n 1 -- node app.cjs',
+    'up --name app -n 1 --rollback -- node app.cjs',
+    'up apps.json',
+  ])('%s runs and restarts', async words => {
     await using stage = new Stage()
     const conclave = await prepare(stage)
     await printed(conclave(words), 'Look at it with')
@@ -52,7 +56,7 @@ describe('no home folder', { tags: ['ci', 'root'] }, () => {
     await printed(conclave('logs'), 'no agent')
   })
 
-  test.each(['--rollback', '--start-offline', '--detach'])('up %s names the remedy', async flag => {
+  test.each(['--start-offline', '--detach'])('up %s names the remedy', async flag => {
     await using stage = new Stage()
     const up = (await prepare(stage))(`up --name app -n 1 ${flag} -- node app.cjs`)
     expect([(await up.ended).code, up.stderr]).toEqual([

@@ -19,7 +19,7 @@ export class ReleaseFiles {
   readonly #options: ProgramOptions
   readonly #logger: Logger
   readonly #hasLink: boolean
-  /** Throws for a user without a home folder. Only `rollback` needs that folder, so the path is computed on demand. */
+  /** Throws for a user without a home folder. The path is computed on demand, because such a user's agent must still start. */
   readonly #memoryFile: () => string
   /** The latest recipe that could be read. */
   #recipe: Recipe
@@ -177,7 +177,12 @@ export class ReleaseFiles {
   }
 
   #recall(): ReleaseMemory {
-    return this.#options.rollback === true ? readMemory(this.#memoryFile()) : { rejected: [] }
+    try {
+      if (this.#options.rollback === true) return readMemory(this.#memoryFile())
+    } catch {
+      // The user has no home folder. `remember` warns of that.
+    }
+    return { rejected: [] }
   }
 
   #forget(): void {
