@@ -7,10 +7,7 @@
  *
  * @type {readonly (readonly [string, string])[]}
  */
-export const REWORDED_TEXTS = [
-  ['the changed instances of web needs a new agent', 'the changed instances of web needs'],
-  ['Replica 1 on .* is unready', 'web.1 on .* is unready'],
-]
+export const REWORDED_TEXTS = [['Replica 1 on .* is unready', 'web.1 on .* is unready']]
 
 /** @type {readonly { file: string, test: string, reason: string, mayPass?: true }[]} */
 export const EXPECTED_DIFFERENCES = [
@@ -25,15 +22,5 @@ export const EXPECTED_DIFFERENCES = [
     test: 'deadlocks a task module with its own copy of the package lends its slot too',
     reason:
       'The test copies the dependencies of `@conclave/cluster` by hand, and so misses `@conclave/supervisor`.',
-  },
-  {
-    file: 'test/conclave/ecosystem/operate.test.ts',
-    test: 'operate - stop and start reach all hosts through a hub, and need an operator',
-    reason: '`restart all` restarts every program, instead of being refused.',
-  },
-  {
-    file: 'test/conclave/ecosystem/operate.test.ts',
-    test: 'operate - restart ecosystem.config.js gets a useful answer',
-    reason: '`restart FILE` applies the file, instead of being refused.',
   },
 ]
