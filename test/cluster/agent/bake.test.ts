@@ -107,6 +107,8 @@ test('bake - a handler that always throws is rolled back, or else causes a warni
   const restarting = restart('--trial 0 --bake 1h')
   await eventually(async () => (await cluster.status()).programs![0]!.bake?.endsAtMs)
   const tasks = await Promise.all(Array.from({ length: 10 }, add))
+  // The agent reports every 10 s. Wait for this warning, or it could arrive after the next restart.
+  await eventually(async () => expect(await warning()).toContain('(10 of 10)'))
   expect(await restarting).toEqual({
     code: 1,
     text: expect.stringContaining('100 % (10 of 10) of the tasks of the queue mail'),
