@@ -346,9 +346,10 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     for (const result of hasReturned ? results.toReversed() : results) {
       const { index, attempt, end } = result
       const isOwn = worker?.remove(backlogId, index) === true
-      if (end === 'failed' && postponementOf(result) === undefined)
+      if (end === 'failed' && postponementOf(result) === undefined) {
         health.failed(workerId, backlogId, index, this.#nowMs)
-      else if (end === 'succeeded') health.succeeded(workerId, backlogId)
+        if (worker !== undefined) worker.failedAtMs = this.#nowMs
+      } else if (end === 'succeeded') health.succeeded(workerId, backlogId)
       const isLate = !isOwn && end !== 'returned' && this.#adoptions.ignoresLate(backlog, [index, attempt])
       const fate = isLate ? 'release' : backlog.settle(result, from, this.#nowMs)
       if (fate === 'release' && (end !== 'returned' || isInterrupted(result)))

@@ -98,6 +98,8 @@ export class WorkerLoad {
   reportedAtMs = 0
   /** When it last got a task. */
   assignedAtMs = 0
+  /** When a task last failed on it, or 0. */
+  failedAtMs = 0
   readonly runsQueues: boolean
   readonly #queues: readonly string[] | undefined
   readonly #helpsWith: readonly string[] | undefined

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { assignments, Driver, job } from '../support/dispatch-driver.ts'
+import { assignments, Driver, job, results as resultsOf } from '../support/dispatch-driver.ts'
 
 /** Runs every assigned task, and returns how many tasks each worker got. */
 function runAll(
@@ -41,4 +41,18 @@ test('tasks that fail everywhere - make no worker sick', () => {
   driver.link('bad')
   const load = (): ReturnType<typeof assignments> => assignments(driver.load(job('j', 20)))
   expect(runAll(driver, load(), true).get('bad')).toBe(60)
+})
+
+test('a short task that fails at once - reaches each idle worker in turn', () => {
+  const driver = new Driver()
+  for (const workerId of ['a', 'b', 'c']) driver.link(workerId)
+  driver.tick(1)
+  let effects = driver.commit(driver.load(job('j', 1, { options: { attempts: 100 } })))
+  const chosen = Array.from({ length: 60 }, () => {
+    const [assigned] = assignments(effects)
+    driver.nowMs++
+    effects = driver.commit(driver.step(resultsOf(assigned!, '{}', 'failed')))
+    return assigned!.workerId
+  })
+  expect(chosen.join('')).toBe('abc'.repeat(20))
 })

@@ -85,8 +85,9 @@ class Round implements MergeRound {
       return worker.seemsIdle(averageRunMs, this.nowMs) ? 0 : worker.usage
     }
     // Workers with the same load take turns. Short tasks stay with the first worker, because its warm caches
-    // save a fifth of their cost.
-    const turnOf = ({ assignedAtMs }: WorkerLoad): number => (averageRunMs < COMMIT_MS ? 0 : assignedAtMs)
+    // save a fifth of their cost. A failure ends that worker's turn, or a broken worker would get every task and retry.
+    const turnOf = ({ assignedAtMs, failedAtMs }: WorkerLoad): number =>
+      averageRunMs < COMMIT_MS ? failedAtMs : assignedAtMs
     return this.#able
       .get(entry)!
       .filter(worker => this.#free.has(worker) && priority >= (this.#floors.get(worker) ?? priority))
