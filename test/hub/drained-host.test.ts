@@ -15,6 +15,11 @@ test("drained host - the hub's own host becomes empty, and the hub keeps its ter
   await eventually(async () => (await cluster.status()).workers.length === 1)
   const { leader } = await cluster.status()
 
+  expect(await conclave(['drain', hostname()], { CONCLAVE_CONNECT: scene.url })).toMatchObject({
+    code: 1,
+    output: expect.stringMatching(/^conclave: .* needs 'operate'\n$/),
+  })
+
   await using drainOfHub = start(['drain', leader.nodeId], operator)
   await eventually(() => drainOfHub.stderr.includes('no other node can take over'))
   // The leader publishes that a worker is empty only after it has examined the hub's drain too.

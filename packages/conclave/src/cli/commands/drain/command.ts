@@ -1,10 +1,11 @@
-import type { ClusterStatus, ReplicaDirectory as Directory } from '@conclave/cluster'
+import type { ClusterStatus, NamedReplica, ReplicaDirectory as Directory } from '@conclave/cluster'
 import { Command } from 'commander'
 import { addConnectionOptions } from '../../input/connection-options.ts'
 import { clusterOption } from '../../input/options.ts'
 import { declareDeadLine, describeAbsence, say } from '../../terminal/output.ts'
 import { withCluster, type ClusterValues } from '../../connecting/with-cluster.ts'
 import { messagesUseNames } from '../../terminal/describe-replica.ts'
+import { isLastLeader } from '../../terminal/drain-waits.ts'
 import { describeNoUndo, joinName, targetToDrain, targetToUndrain } from './drain-target.ts'
 
 interface DrainOptions extends ClusterValues {
@@ -51,25 +52,39 @@ async function drain(words: readonly string[], options: DrainOptions, command: C
       const wasDrained = status.drained.some(each => each.name === id)
       return say(wasDrained ? `${name} gets work again.` : describeNoUndo(name, status, directory))
     }
-    say(`${name} gets no more work. Ctrl-C ends only this wait.`)
-    if (replica?.copy.isNode)
-      say('It is a worker, so it gets no more tasks, but keeps running and serving requests.')
+    const announce = announcer(name, replica)
     const names = replica !== undefined || messagesUseNames() ? directory : undefined
+    const tellers = [announce, absenceTeller(id), lastLeaderTeller(id, names)]
+    // Say nothing until the drain is stored, because a hub may refuse it.
+    const follow = (current: ClusterStatus): void => {
+      if (current.drained.some(each => each.name === id)) for (const tell of tellers) tell(current)
+    }
     const observer = await cluster.observe()
     try {
-      for (const tell of [absenceTeller(id), lastLeaderTeller(id, names)]) {
-        tell(observer.status)
-        observer.on('status', tell)
-      }
+      follow(observer.status)
+      observer.on('status', follow)
       await cluster.drain(id, { signal })
+      announce()
     } finally {
       await observer.close()
     }
     if (replica === undefined) say(`${name} is empty. You can stop it now, or let it work again with --undo.`)
     else if (replica.copy.isNode)
       say(`${name} has no tasks left. It gets tasks again with --undo, or when it is replaced.`)
-    else say(`${name} has stopped. It starts again with --undo.`)
+    else say(`${name} has stopped. It starts again with --undo, or when its agent restarts.`)
   })
+}
+
+/** Says once that the drain has begun. */
+function announcer(name: string, replica: NamedReplica | undefined): () => void {
+  let hasTold = false
+  return () => {
+    if (hasTold) return
+    hasTold = true
+    say(`${name} gets no more work. Ctrl-C ends only this wait.`)
+    if (replica?.copy.isNode)
+      say('It is a worker, so it gets no more tasks, but keeps running and serving requests.')
+  }
 }
 
 /** Says which absent workers keep the drain waiting, and again when the time of their move changes. */
@@ -102,15 +117,4 @@ function lastLeaderTeller(name: string, names: Directory | undefined): (status: 
       names === undefined ? `${nodeId} is the leader` : `${names.nameOf(nodeId)} leads the queues`
     say(`${office}, and no other node can take over. The drain waits for such a node, or for --undo.`)
   }
-}
-
-function isLastLeader(name: string, { leader, candidates, workers, drained }: ClusterStatus): boolean {
-  const node = workers.find(({ nodeId }) => nodeId === leader?.nodeId)
-  // A hub is no worker, and only its peers can take over.
-  if (node === undefined) return leader?.nodeId === name && candidates.length <= 1
-  const names = new Set([name, ...drained.map(each => each.name)])
-  return (
-    (node.nodeId === name || node.host === name) &&
-    workers.every(({ nodeId, host }) => names.has(nodeId) || names.has(host))
-  )
 }
