@@ -125,6 +125,22 @@ test.each<[object, string[]]>([
   expect(linesOf(status).slice(0, 2)).toEqual(lines)
 })
 
+test.each([
+  ['a', '  warning: all workers are drained, so no task starts', 'waits for another node to lead the queues'],
+  ['b', '', 'its tasks are finishing'],
+])('status - says what the drain of host a waits for, with a second worker on %s', (host, concern, wait) => {
+  const lines = linesOf({
+    leader: { nodeId: 'id-0', fencingToken: 1n },
+    workers: [
+      { nodeId: 'id-0', host: 'a' },
+      { nodeId: 'id-1', host },
+    ],
+    drained: [{ name: 'a', isEmpty: false }],
+  })
+  expect(lines[1]).toBe(concern)
+  expect(lines).toContain(`drained  a: ${wait}`)
+})
+
 test('status - names the replica that a job, a queue or the store waits for, except in a pipe', () => {
   const absence = { workerId: 'id-0', sinceMs: 0 }
   const status = {

@@ -10,6 +10,7 @@ import {
   ownProgramsOf,
 } from '../../terminal/describe-programs.ts'
 import { electionName } from '../../terminal/describe-replica.ts'
+import { isLastLeader } from '../../terminal/drain-waits.ts'
 import { count, describeTarget, duration, hex } from '../../terminal/output.ts'
 import { joinShown, paint, shown, type Shown, type Tone } from '../../terminal/shown.ts'
 import { wrap } from '../../terminal/wrap.ts'
@@ -138,6 +139,8 @@ function ofFleet(status: ObservedStatus, directory: ReplicaDirectory): readonly 
   const { cluster, agents, target, drained, partitions, shards = [] } = status
   const unnamed = agents.filter(({ program }) => program === undefined)
   const hosts = new Set(agents.map(({ host }) => host)).size
+  const waitOf = (name: string): string =>
+    isLastLeader(name, status) ? 'waits for another node to lead the queues' : 'its tasks are finishing'
   return [
     ...shards.map(({ service, count: total, ownerless, replicas }): Detail => [
       'shards',
@@ -145,7 +148,7 @@ function ofFleet(status: ObservedStatus, directory: ReplicaDirectory): readonly 
     ]),
     ...drained.map(({ name, isEmpty }): Detail => [
       'drained',
-      `${directory.nameOf(name)}: ${isEmpty ? 'empty' : 'its tasks are finishing'}`,
+      `${directory.nameOf(name)}: ${isEmpty ? 'empty' : waitOf(name)}`,
     ]),
     ...(target === null ? [] : [['target', describeTarget(target, nounFor(unnamed))] as const]),
     [

@@ -5,6 +5,7 @@ import { describeMixedCode } from '../../terminal/describe-code.ts'
 import { nameOfProgram, ownProgramsOf } from '../../terminal/describe-programs.ts'
 import { stallsOf } from '../../terminal/describe-queue.ts'
 import { electionName } from '../../terminal/describe-replica.ts'
+import { areAllWorkersDrained } from '../../terminal/drain-waits.ts'
 import { count, describeUnreachable } from '../../terminal/output.ts'
 import { describeStoreProblem } from './describe-store.ts'
 import { isServiceOnly, type ObservedStatus } from './live-status.ts'
@@ -126,6 +127,7 @@ function ofNodes(status: ObservedStatus): readonly Concern[] {
     ...(leader === null && standIn === undefined && !isServiceOnly(status)
       ? [problem('no node leads the queues and jobs, so no task starts')]
       : []),
+    ...(areAllWorkersDrained(status) ? [warning('all workers are drained, so no task starts')] : []),
     ...(standIn === undefined
       ? []
       : [warning(`${standIn} stands in for ${leader?.nodeId ?? 'the leader'}, which does not answer`)]),
