@@ -10,7 +10,7 @@ const OBSERVER_TIMEOUT_MS = 10_000
  * They never delay a shutdown, and an outage of the servers cannot end the replicas through them.
  */
 export class Observer implements AsyncDisposable {
-  /** Resolves when the parts are open, or when that is not to be expected soon. */
+  /** Resolves when the parts are open, when that is not to be expected soon, or at a shutdown, which is no failure. */
   readonly settled: Promise<void>
   /** Rejects if `up` must exit. */
   readonly failed: Promise<never>
@@ -37,7 +37,7 @@ export class Observer implements AsyncDisposable {
     this.failed.catch(() => {})
     this.settled = isOffline
       ? Promise.resolve()
-      : Promise.race([opening, sleep(nodeClock, OBSERVER_TIMEOUT_MS, signal)])
+      : Promise.race([opening, sleep(nodeClock, OBSERVER_TIMEOUT_MS, signal).catch(() => {})])
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
