@@ -212,6 +212,37 @@ test(
 )
 
 test(
+  'first screen - a leader that is no listed worker counts in what a drain and status say',
+  { tags: ['ci', 'linux'] },
+  async () => {
+    const scene = await open({ 'tasks.mjs': 'export const pid = () => process.pid' })
+    scene.conclave('up -n 2 --tasks tasks.mjs')
+    const { leader, workers } = await eventually(async () => {
+      const status = await scene.cluster.status()
+      expect(status.candidates).toHaveLength(2)
+      expect(status.workers.map(({ nodeId }) => nodeId)).toEqual(status.candidates.slice(1))
+      expect(status.leader).not.toBeNull()
+      return status
+    })
+
+    expect(await inPipe(scene, `drain ${workers[0].nodeId}`)).toMatchObject({ code: 0 })
+    const job = await scene.cluster.submit('pid', [null])
+    expect((await job.results().next()).value.value).toBe(leader.pid)
+    expect(await onTerminal(scene, 'status')).toMatch(/^Healthy/)
+
+    const drain = startOnTerminal(scene, 'drain', HOST)
+    await eventually(() =>
+      expect(drain.stdout).toContain(`${leader.nodeId} leads the queues, and no other node can take over`),
+    )
+    const status = await onTerminal(scene, 'status')
+    expect(status).toContain('warning: all workers are drained, so no task starts')
+    expect(status).toContain(`${HOST}: waits for another node to lead the queues`)
+    // Plain calls bypass the leader, so drained nodes still answer them.
+    expect([leader.pid, workers[0].pid]).toContain(await scene.cluster.call('pid'))
+  },
+)
+
+test(
   'first screen - the dashboard shows a service that has survived the loss of its leader',
   { tags: ['browser'] },
   async () => {

@@ -141,6 +141,27 @@ test.each([
   expect(lines).toContain(`drained  a: ${wait}`)
 })
 
+test.each([
+  ['another host', { reports: [{ nodeId: 'id-0', host: 'b' }] }, false, 'its tasks are finishing'],
+  [
+    'that host',
+    { reports: [{ nodeId: 'id-0', host: 'a' }] },
+    true,
+    'waits for another node to lead the queues',
+  ],
+  ['a hub', { reports: [{ nodeId: 'id-0', host: 'a', hubs: {} }] }, true, 'its tasks are finishing'],
+  ['an unknown host', { silent: ['id-0'] }, false, 'its tasks are finishing'],
+])('status - the only listed worker is on a drained host, and the leader on %s', (_, live, warns, wait) => {
+  const lines = linesOf({
+    leader: { nodeId: 'id-0', fencingToken: 1n, endpoint: { host: 'b', port: 1 } },
+    workers: [{ nodeId: 'id-1', host: 'a' }],
+    drained: [{ name: 'a', isEmpty: false }],
+    ...live,
+  })
+  expect(lines.includes('  warning: all workers are drained, so no task starts')).toBe(warns)
+  expect(lines).toContain(`drained  a: ${wait}`)
+})
+
 test('status - names the replica that a job, a queue or the store waits for, except in a pipe', () => {
   const absence = { workerId: 'id-0', sinceMs: 0 }
   const status = {

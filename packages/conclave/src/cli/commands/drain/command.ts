@@ -1,11 +1,16 @@
-import type { ClusterStatus, NamedReplica, ReplicaDirectory as Directory } from '@conclave/cluster'
+import type {
+  ClusterStatus,
+  NamedReplica,
+  NodeReport,
+  ReplicaDirectory as Directory,
+} from '@conclave/cluster'
 import { Command } from 'commander'
 import { addConnectionOptions } from '../../input/connection-options.ts'
 import { clusterOption } from '../../input/options.ts'
 import { declareDeadLine, describeAbsence, say } from '../../terminal/output.ts'
 import { withCluster, type ClusterValues } from '../../connecting/with-cluster.ts'
 import { messagesUseNames } from '../../terminal/describe-replica.ts'
-import { isLastLeader } from '../../terminal/drain-waits.ts'
+import { isLastLeader, type Members } from '../../terminal/drain-waits.ts'
 import { describeNoUndo, joinName, targetToDrain, targetToUndrain } from './drain-target.ts'
 
 interface DrainOptions extends ClusterValues {
@@ -55,14 +60,21 @@ async function drain(words: readonly string[], options: DrainOptions, command: C
     const announce = announcer(name, replica)
     const names = replica !== undefined || messagesUseNames() ? directory : undefined
     const tellers = [announce, absenceTeller(id), lastLeaderTeller(id, names)]
+    const observer = await cluster.observe()
+    let leaderReports: readonly NodeReport[] = []
     // Say nothing until the drain is stored, because a hub may refuse it.
-    const follow = (current: ClusterStatus): void => {
+    const follow = (): void => {
+      const current = { ...observer.status, reports: leaderReports }
       if (current.drained.some(each => each.name === id)) for (const tell of tellers) tell(current)
     }
-    const observer = await cluster.observe()
     try {
-      follow(observer.status)
+      follow()
       observer.on('status', follow)
+      observer.on('report', report => {
+        if (report.nodeId !== observer.status.leader?.nodeId) return
+        leaderReports = [report]
+        follow()
+      })
       await cluster.drain(id, { signal })
       announce()
     } finally {
@@ -107,7 +119,7 @@ function absenceTeller(name: string): (status: ClusterStatus) => void {
 }
 
 /** Says once that the drain waits because no other node could take over from the leader. */
-function lastLeaderTeller(name: string, names: Directory | undefined): (status: ClusterStatus) => void {
+function lastLeaderTeller(name: string, names: Directory | undefined): (status: Members) => void {
   let hasTold = false
   return status => {
     if (hasTold || status.leader === null || !isLastLeader(name, status)) return

@@ -114,6 +114,7 @@ function isWhollyDrained(
 
 function ofNodes(status: ObservedStatus): readonly Concern[] {
   const { leader, standIn, workers, silent, reports } = status
+  const isLeaderSilent = leader !== null && silent.includes(leader.nodeId)
   const failing = new Map(
     [...workers, ...reports].flatMap(({ nodeId, healthProblem }) =>
       healthProblem === undefined ? [] : [[nodeId, healthProblem]],
@@ -127,11 +128,14 @@ function ofNodes(status: ObservedStatus): readonly Concern[] {
     ...(leader === null && standIn === undefined && !isServiceOnly(status)
       ? [problem('no node leads the queues and jobs, so no task starts')]
       : []),
-    ...(areAllWorkersDrained(status) ? [warning('all workers are drained, so no task starts')] : []),
+    // A silent leader may still run tasks itself.
+    ...(areAllWorkersDrained(status) && !isLeaderSilent
+      ? [warning('all workers are drained, so no task starts')]
+      : []),
     ...(standIn === undefined
       ? []
       : [warning(`${standIn} stands in for ${leader?.nodeId ?? 'the leader'}, which does not answer`)]),
-    ...(leader !== null && silent.includes(leader.nodeId)
+    ...(isLeaderSilent
       ? [
           warning(
             `this machine cannot reach ${leader.nodeId}, which leads the queues, at ${formatEndpoint(leader.endpoint)}`,
