@@ -25,6 +25,7 @@ test('freePort - leaves the port to the caller, and marks its block for other pr
 test('freePort - keeps no process alive, and never runs out of ports', { tags: ['ci'] }, async () => {
   const servers = () => process.getActiveResourcesInfo().filter(kind => kind === 'TCPServerWrap').length
   const before = servers()
-  for (let count = 0; count < 2_001; count++) await freePort()
+  // `fetch` refuses 10080 and several lower ports.
+  for (let count = 0; count < 2_001; count++) expect(await freePort()).toBeGreaterThan(10_080)
   await expect.poll(servers).toBeLessThanOrEqual(before)
 })

@@ -3,11 +3,12 @@ import { createServer, type Server } from 'node:net'
 
 /**
  * Below the ephemeral port range (Linux from 32768, others from 49152), so that no outgoing connection takes the port.
+ * Above 10080, the highest port that `fetch` refuses.
  */
-const FIRST_PORT = 10_000
+const FIRST_PORT = 10_100
 /** A local ensemble also takes the ports that follow the one that it is given, so each caller gets a block. */
 const BLOCK_SIZE = 10
-const BLOCKS = 2_000
+const BLOCKS = 1_990
 const MAX_MARKERS = 100
 
 /**
