@@ -89,6 +89,8 @@ export class ThreeMachines implements AsyncDisposable {
 
   startAgent(machine: number): void {
     const flags = ['--name', 'shop', '-n', String(this.#replicas), '--listen', '0.0.0.0:3000']
+    // Without this flag, a restart that is quicker than HAProxy's checks answers some requests with 503.
+    flags.push('--connected-path', '/connected')
     const replica = [process.execPath, inRoot('bench/dist/machines/replica.js')]
     this.agents[machine] = this.#serve(machine, 'the agent', [...CONCLAVE, 'up', ...flags, '--', ...replica])
   }

@@ -18,6 +18,8 @@ export function servePort(
   let reportTimer: NodeJS.Timeout | undefined
   /** Whether the port has had no healthy replica since it opened. */
   let isStarting = false
+  /** Whether the port stays closed until a replica is healthy. A load balancer retries a refused connection, but not a 503. */
+  let awaitsReplica = false
 
   function reportFailures(): void {
     clearTimeout(reportTimer)
@@ -36,11 +38,18 @@ export function servePort(
     onBindFailure: ({ message, code }) => send({ type: 'bindFailed', reason: message, code }),
     onAcceptFailure: ({ message }) => countFailure(message),
   })
-  server.on('listening', () => send({ type: 'listening' }))
+  server.on('listening', () => void onListening())
+
+  async function onListening(): Promise<void> {
+    // Such a port binds once at its start, so that a bad address fails at once.
+    if (awaitsReplica) await listener.stop()
+    send({ type: 'listening' })
+  }
 
   function listen(): void {
     reportFailures()
     isStarting = !backends.hasHealthy
+    awaitsReplica = isStarting && options.connectedPath !== undefined
     listener.open()
   }
 
@@ -48,6 +57,8 @@ export function servePort(
     backends.route(replicas, standby)
     if (!isStarting || !backends.hasHealthy) return
     isStarting = false
+    if (awaitsReplica) listener.open()
+    awaitsReplica = false
     const count = failures.get(NO_HEALTHY_REPLICA)
     failures.delete(NO_HEALTHY_REPLICA)
     if (count !== undefined) send({ type: 'tooEarly', count })
@@ -78,6 +89,7 @@ export function servePort(
       case 'listen':
         return listen()
       case 'stopListening':
+        awaitsReplica = false
         void listener.stop().then(() => schedule(() => send({ type: 'done', id: message.id })))
         return
       case 'close':

@@ -24,7 +24,8 @@ export interface StablePortOptions {
   readonly idleTimeoutMs?: number | undefined
   /**
    * A path for a load balancer's check, such as `/connected`. The port answers it with 200 while the agent reaches its servers
-   * and has a healthy replica, and otherwise with 503. Default: every path goes to the replicas.
+   * and has a healthy replica, and otherwise with 503. The port then also refuses connections until the first replica is ready,
+   * so that the balancer tries another host. Default: every path goes to the replicas.
    */
   readonly connectedPath?: string | undefined
   /** The paths of health checks, which a load balancer may call too. They are no traffic. @internal */

@@ -77,6 +77,39 @@ test('stable port - connectedPath passes only with servers and a replica, also i
   await answers('/connected', '503')
 })
 
+test('stable port - with connectedPath, it refuses connections until its first replica', async () => {
+  const replica = { host, port: await listen(createServer((_, response) => response.end('replica'))) }
+  const open = async (port: number) => {
+    const stablePort = await openStablePort({ port, connectedPath: '/up' }, { log: () => {} }, () => {})
+    onTestFinished(() => stablePort.close())
+    return stablePort
+  }
+  const port = await freePort()
+  const ask = () =>
+    fetch(`http://${host}:${port}/`).then(
+      response => response.text(),
+      error => error.cause.code,
+    )
+  await expect(open(replica.port)).rejects.toThrow('the port is in use')
+
+  const stopped = await open(port)
+  await stopped.stopListening()
+  stopped.route([replica])
+  await stopped.drain(0)
+  expect(await ask()).toBe('ECONNREFUSED')
+  stopped.resumeListening!()
+  await eventually(async () => (await ask()) === 'replica')
+  await stopped.close()
+
+  const started = await open(port)
+  expect(await ask()).toBe('ECONNREFUSED')
+  started.route([replica])
+  await eventually(async () => (await ask()) === 'replica')
+  started.route([])
+  await started.drain(replica.port)
+  expect(await ask()).toBe('no replica is healthy\n')
+})
+
 test('stable port - a port that cannot bind leaves the others alone', async () => {
   const threads = watchThreads()
   const a = await openApp('a')
