@@ -203,7 +203,9 @@ export class Leader {
     const untilMs = this.#clock.nowMs() + WIND_DOWN_MS
     const { nodeIds, isComplete } = await this.#dispatcher.recordWorkers()
     this.queues?.sealLimits()
-    await this.#leases.announceStop(nodeIds, isComplete ? this.#queues.termNumber() : undefined)
+    // The record misses a cancellation that became durable only while it was written.
+    const coversAll = isComplete && this.queues?.machine.hasOpenLimitedAborts !== true
+    await this.#leases.announceStop(nodeIds, coversAll ? this.#queues.termNumber() : undefined)
     await this.#windDown(untilMs)
   }
 

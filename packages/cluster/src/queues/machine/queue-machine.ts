@@ -425,6 +425,11 @@ export class QueueMachine {
     return this.#state.running.limitedAborts
   }
 
+  /** Whether an aborted attempt under a concurrency limit may still run. */
+  get hasOpenLimitedAborts(): boolean {
+    return this.#state.running.openLimitedAborts > 0
+  }
+
   validate(): void {
     this.#state.ready.validate()
   }

@@ -35,6 +35,8 @@ export class RunningAttempts {
   absentKinds: ReadonlySet<KindEntry> = new Set()
   /** How many attempts under a concurrency limit this leader has aborted. */
   limitedAborts = 0
+  /** How many of those may still run. An abort counts even before it is durable. */
+  openLimitedAborts = 0
   /** The zxid of the last commit that gave up an attempt. */
   fencingToken: bigint | undefined
   /** The attempts that follow their journals. `told` counts the ended entries that the worker has got. */
@@ -159,7 +161,11 @@ export class RunningAttempts {
       this.#keeping.set(name, this.#log.open.serial)
     }
     const isLimited = (queue.settings.concurrency ?? queue.settings.keyConcurrency) !== undefined
-    if (isLimited) this.limitedAborts++
+    if (isLimited) {
+      this.limitedAborts++
+      this.openLimitedAborts++
+      ends.push(() => void this.openLimitedAborts--)
+    }
     if (names.length === 0 && !isLimited)
       return void this.#log.open.effects.push({ type: 'durable', resolve: () => stop('told') })
     const workerId = this.#workers.holderOf?.(backlogId, index)?.workerId

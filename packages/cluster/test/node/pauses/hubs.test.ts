@@ -43,6 +43,8 @@ const RARE_PLANS = {
     'deadlines,1,0,0,1000:a.suspend.5000,1000:hub.freeze.5000',
   'a task is cancelled during a stop, and another worker is lost':
     'cancel,1,400,0,1700:hub.stop.25000,1000:b.cutOff.170000',
+  'a limited task is cancelled while a stopping hub records its worker':
+    'cancel,1,0,0,1500:hub.stop.500,hub.215.before:hub.stop.500',
   "a hub freezes while it attaches to a worker's seat":
     'once,3,0,0,1500:hub1.crash.500,hub2.38.after:hub2.freeze.25000',
   'a lease ends during a batch': 'batches,1,0,0,4000:hub.crash.16000',
