@@ -17,6 +17,7 @@ export const RELEASES = {
   '0.6.0': 'eecf225',
   '0.7.0': '1b21cb6',
   '0.8.0': '25b5bb7',
+  '0.9.0': '118ab70',
 }
 
 export const PREVIOUS_VERSION = Object.keys(RELEASES).at(-1)

@@ -14,7 +14,7 @@ const PATIENCE_MS = 10_000
 const REWRITE_MS = 120_000
 const POLL_MS = 100
 
-const RELEASES = ['0.8.0', '0.7.0', '0.6.0', '0.5.0', '0.4.0', '0.3.0']
+const RELEASES = ['0.9.0', '0.8.0', '0.7.0', '0.6.0', '0.5.0', '0.4.0', '0.3.0']
 
 interface DowngradeValues extends ClusterValues {
   readonly cancel?: true
@@ -53,9 +53,9 @@ async function downgrade(
       await announceDowngrade(cluster.zk, name, { isAnnounced: false, signal })
       return say(`Cluster ${name} expects no node of an earlier release.`)
     }
-    await refuseStorelessHubs(cluster, release!, signal)
     const isBefore = (other: string): boolean => RELEASES.indexOf(release!) > RELEASES.indexOf(other)
-    // 0.7.0 and 0.8.0 read everything that this release writes.
+    if (isBefore('0.9.0')) await refuseStorelessHubs(cluster, release!, signal)
+    // Releases from 0.7.0 on read everything that this release writes.
     if (isBefore('0.7.0')) await refuseNamedTargets(cluster, release!)
     if (isBefore('0.6.0')) await refuseNewFeatures(cluster, { name, release: release! }, signal)
     if (release === '0.3.0') {
