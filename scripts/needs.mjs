@@ -28,6 +28,7 @@ const SERVER_PACKAGES =
 export const NEEDS = {
   linux: { requires: 'Linux', isThere: () => isLinux },
   root: { requires: 'root on Linux', isThere: () => isLinux && process.getuid() === 0, isOptionalInCi: true },
+  cc: { requires: 'a C compiler', isThere: fetchedWith('cc').canProvide, isOptionalInCi: true },
   // Any release will do. `needsOf` chooses one, unless the variable names an installation.
   'apache-zookeeper': {
     requires: 'Maven, apt-get or CONCLAVE_ZOOKEEPER_HOME',
