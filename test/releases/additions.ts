@@ -1,3 +1,4 @@
+import { expectAdditions as of090 } from './118ab70/expect-additions.ts'
 import { expectAdditions as of070 } from './1b21cb6/expect-additions.ts'
 import { expectAdditions as of080 } from './25b5bb7/expect-additions.ts'
 import { expectAdditions as of060 } from './eecf225/expect-additions.ts'
@@ -7,4 +8,5 @@ export const EXPECT_ADDITIONS: Partial<Record<string, typeof of060>> = {
   eecf225: of060,
   '1b21cb6': of070,
   '25b5bb7': of080,
+  '118ab70': of090,
 }

@@ -7,20 +7,7 @@
  *
  * @type {readonly (readonly [string, string])[]}
  */
-export const REWORDED_TEXTS = [['Replica 1 on .* is unready', 'web.1 on .* is unready']]
+export const REWORDED_TEXTS = []
 
 /** @type {readonly { file: string, test: string, reason: string, mayPass?: true }[]} */
-export const EXPECTED_DIFFERENCES = [
-  {
-    file: 'test/cluster/storage/value-encoding.test.ts',
-    test: 'types - say in which form a value arrives, and list the names for a misspelt task',
-    reason:
-      '`cluster.service` returns a subtype of `ShardedService`, and the test demands exactly that type.',
-  },
-  {
-    file: 'test/cluster/queues/deadlocks.test.ts',
-    test: 'deadlocks a task module with its own copy of the package lends its slot too',
-    reason:
-      'The test copies the dependencies of `@conclave/cluster` by hand, and so misses `@conclave/supervisor`.',
-  },
-]
+export const EXPECTED_DIFFERENCES = []

@@ -20,6 +20,11 @@ export const SETUP_ACCESS = `setup:operate:sha256=${createHash('sha256').update(
 /** The servers keep the absolute path of a shared store. This path leads to `store` in the working folder of each hub. */
 export const SHARED_STORE = '/proc/self/cwd/store'
 
+/** This flag of Node.js gives a process the host name that the data folders contain. */
+export const AS_WRITER = `--import=data:text/javascript,${encodeURIComponent(
+  "import os from 'node:os'; import { syncBuiltinESMExports } from 'node:module'; os.hostname = () => 'writer'; syncBuiltinESMExports()",
+).replaceAll("'", '%27')}`
+
 export function urlOf(name, [address, ...others]) {
   const also = others.length === 0 ? '' : `&also=${others.join()}`
   return `conclave://${name}:${secretOf(name)}@${address}?key=${PIN}${also}`

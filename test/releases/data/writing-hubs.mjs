@@ -8,7 +8,7 @@ import { register } from 'node:module'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { provideNeeds } from '../../../scripts/needs.mjs'
-import { HUB_KEY, secretOf, SETUP_ACCESS, SHARED_STORE, urlOf } from './hub-access.mjs'
+import { AS_WRITER, HUB_KEY, secretOf, SETUP_ACCESS, SHARED_STORE, urlOf } from './hub-access.mjs'
 import * as writing from './writing.mjs'
 
 const { RETENTION_MS: CENTURY_MS, until } = writing
@@ -104,50 +104,46 @@ async function compact(dataDir) {
 
 /** Leaves the folders `three-hubs/0` to `three-hubs/2`, and their store. */
 async function writeThreeHubs(writeAdditions) {
-  const cwd = join(folder, 'three-hubs')
-  mkdirSync(cwd)
-  const addresses = range(3).map(hub => `127.50.0.${hub + 1}:17000`)
-  const rename = `import os from 'node:os'; import { syncBuiltinESMExports } from 'node:module'
-    os.hostname = () => 'writer'; syncBuiltinESMExports()`
-  const program = [
-    `--import=data:text/javascript,${encodeURIComponent(rename)}`,
-    join(packages, 'conclave/bin/conclave.js'),
-  ]
-  const flags = [
-    '--peers',
-    addresses.join(),
-    '--store',
-    SHARED_STORE,
-    '--dashboard-port',
-    '0',
-    '--memory',
-    '2GB',
-  ]
-  const env = {
-    ...process.env,
-    CONCLAVE_HUB_KEY: HUB_KEY,
-    CONCLAVE_HUB_ACCESS: SETUP_ACCESS,
-    CONCLAVE_HUB_SECRET: secretOf('three-hubs-0123456789'),
-  }
-  const children = addresses.map((self, hub) =>
-    spawn(process.execPath, [...program, 'hub', '--data', String(hub), '--self', self, ...flags], {
-      cwd,
-      env,
-      stdio: 'inherit',
-    }),
+  await withThreeHubs('three-hubs', ['--store', SHARED_STORE], async (addresses, cwd) => {
+    const cluster = await writeAccess(addresses)
+    await writeTasks(cluster)
+    await writeAdditions(cluster, addresses)
+    await cluster.close()
+    await until(() => readdirSync(join(cwd, 'store')).includes('hubs'))
+  })
+}
+
+export const THREE_ADDRESSES = range(3).map(hub => `127.50.0.${hub + 1}:17000`)
+export const THREE_HUBS_ENV = {
+  CONCLAVE_HUB_PEERS: THREE_ADDRESSES.join(),
+  CONCLAVE_HUB_KEY: HUB_KEY,
+  CONCLAVE_HUB_ACCESS: SETUP_ACCESS,
+  CONCLAVE_HUB_SECRET: secretOf('three-hubs-0123456789'),
+}
+
+/** Runs three hubs in the folders `NAME/0` to `NAME/2` while `write` runs. */
+export async function withThreeHubs(name, flags, write) {
+  const cwd = join(folder, name)
+  mkdirSync(cwd, { recursive: true })
+  const program = [AS_WRITER, join(packages, 'conclave/bin/conclave.js'), 'hub', ...flags]
+  const children = THREE_ADDRESSES.map((self, hub) =>
+    spawn(
+      process.execPath,
+      [...program, '--data', String(hub), '--self', self, '--dashboard-port', '0', '--memory', '2GB'],
+      { cwd, env: { ...process.env, ...THREE_HUBS_ENV }, stdio: 'inherit' },
+    ),
   )
   process.on('exit', () => children.forEach(child => child.kill()))
-  const cluster = await writeAccess(addresses)
-  await writeTasks(cluster)
-  await writeAdditions(cluster, addresses)
-  await cluster.close()
-  await until(() => readdirSync(join(cwd, 'store')).includes('hubs'))
+  await write(THREE_ADDRESSES, cwd)
   for (const child of children) {
     child.kill()
     await once(child, 'exit')
   }
   // A hub writes the other files at each start. They name processes and paths, or hold certificates.
-  await prune(cwd, /^(store|\d\/hub-server\/(member|seed|data|format\.json))(\/|$)/)
+  await prune(
+    cwd,
+    /^(store|\d\/conclave-server\.values|\d\/hub-server\/(member|seed|data|format\.json))(\/|$)/,
+  )
 }
 
 /** Replaces the preset with stored secrets. Resolves to an operator's connection. */
@@ -209,7 +205,7 @@ export async function open(cluster, name, settings) {
 }
 
 /** Removes the files that `kept` does not match, and most of the zeros that a server has preallocated in its logs. */
-async function prune(root, kept) {
+export async function prune(root, kept) {
   for (const entry of readdirSync(root, { recursive: true, withFileTypes: true })) {
     const path = join(entry.parentPath, entry.name)
     if (entry.isDirectory()) continue
