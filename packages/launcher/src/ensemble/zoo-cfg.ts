@@ -19,6 +19,8 @@ tickTime=2000
 initLimit=10
 # The leader drops a follower that is this many ticks behind.
 syncLimit=5
+# A follower votes again if it cannot connect to the elected leader within this many ticks.
+connectToLearnerMasterLimit=2
 `
 
 /** The settings that all ensembles have. */
@@ -125,6 +127,8 @@ dataDir=./data
 tickTime=250
 syncLimit=10
 initLimit=240
+# A server that sends its votes, but receives nothing, can win an election. The others then vote again after 2 s.
+connectToLearnerMasterLimit=8
 fastleader.maxNotificationInterval=1000
 minSessionTimeout=4000
 maxSessionTimeout=86400000
