@@ -37,11 +37,13 @@ const TLS = `if grep -Eq '^[[:space:]]*(secureClientPort|client\\.portUnificatio
   printf '\\n%s\\n' '${NETTY_FACTORY}' >>zoo.cfg
   echo "ZooKeeper speaks TLS only with Netty, so zoo.cfg has got the setting serverCnxnFactory."
 fi
-# Installs the key stores and trust stores that lie beside this script. Without one, ZooKeeper would fail each handshake.
-sed -En 's/^ssl\\.(quorum\\.)?(key|trust)Store\\.location *= *(.*[^[:space:]]).*/\\3/p' zoo.cfg | while read -r store; do
+# Copies the key stores and trust stores that lie beside this script. Without one, ZooKeeper would fail each handshake.
+stores() { sed -En 's/^ssl\\.(quorum\\.)?(key|trust)Store\\.location *= *(.*[^[:space:]]).*/\\3/p' zoo.cfg; }
+stores | while read -r store; do
+  rm -f "$store.new"
   file=./\${store#/etc/zookeeper/}
-  [ ! -f "$file" ] || install -D -g zookeeper -m 640 "$file" "$store"
-  [ -e "$store" ] || fail "zoo.cfg names $store, which does not exist: the server has not been restarted"
+  [ ! -f "$file" ] || install -D -g zookeeper -m 640 "$file" "$store.new"
+  [ -e "$store.new" ] || [ -e "$store" ] || fail "zoo.cfg names $store, which does not exist: the server has not been restarted"
 done
 old_quorum=$(grep -s '^sslQuorum=true' /etc/zookeeper/zoo.cfg) || :
 new_quorum=$(grep '^sslQuorum=true' zoo.cfg) || :`
@@ -112,6 +114,12 @@ for _ in $(seq 20); do
 done
 # A server that changes to TLS cannot join the others until they change, too.
 [ "$old_quorum" = "$new_quorum" ] || before=
+# ZooKeeper reads a key store twice, for the key and for the certificate. So the files change only while it is stopped.
+stores | while read -r store; do
+  [ -e "$store.new" ] || continue
+  systemctl stop zookeeper
+  mv -f "$store.new" "$store"
+done
 systemctl restart zookeeper
 if [ -z "$port" ]; then
   echo "The server has no plain client port, so check it yourself: conclave doctor"

@@ -24,6 +24,7 @@ const SYSTEMCTL = `stop() {
 setting() { sed -n "s/^$1=//p" /etc/systemd/system/zookeeper.service; }
 case $1 in
   kill) stop KILL ;;
+  stop) stop TERM ;;
   restart)
     stop TERM
     cd "$(setting WorkingDirectory)"
