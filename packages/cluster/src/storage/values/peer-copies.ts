@@ -1,6 +1,7 @@
 import { sleep } from '@conclave/core'
 import type { ClusterStore } from '../store/cluster-store.ts'
 import { StoreUnavailableError } from '../store/store-errors.ts'
+import { SlowNodes } from './slow-nodes.ts'
 
 export const PEER_COUNT = 3
 /** How long a write waits for a second hub. It outlasts a failover, and the session of a lost hub. */
@@ -16,12 +17,14 @@ export type CopyCount =
 export class PeerCopies {
   /** The latest result of the `CopyCensus`. */
   count: CopyCount = { whyUnknown: 'the first check has not finished' }
+  readonly slowNodes: SlowNodes
   readonly #store: ClusterStore
   /** All writes share one deadline. They queue behind each other, so separate timeouts would add up. */
   #shortage: { readonly deadlineMs: number; lastFailureMs: number } | undefined
 
   constructor(store: ClusterStore) {
     this.#store = store
+    this.slowNodes = new SlowNodes(store.clock)
   }
 
   /** A closing store takes no values, so it counts as none. */

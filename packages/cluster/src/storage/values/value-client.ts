@@ -5,13 +5,15 @@ import type { Probe } from '../store/store-probe.ts'
 import type { StoreLocation } from '../store/store-setting.ts'
 import type { ClusterNetwork } from '../../base/secret/cluster-network.ts'
 import type { ClusterLayout, ClusterZnodes } from '../../base/znodes/layout.ts'
+import { hedgeWrites, type HedgedWrite } from './hedged-writes.ts'
 import { Patience, REPLACEMENT_MS } from './patience.ts'
 import { PEER_COUNT, type PeerCopies } from './peer-copies.ts'
 import { isQueuedOwner } from './queued-owner.ts'
 import { MAX_SERVER_COPY_BYTES, ServerCopies } from './server-copies.ts'
+import { STALL_MS } from './slow-nodes.ts'
 import { concat, hashOf, type Chunks, type StoredValue, type StoredValues } from './stored-values.ts'
 import { storeKeyOf } from './value-files.ts'
-import { listValues, ValueLink } from './value-link.ts'
+import { listValues, ValueLink, type StallWatch } from './value-link.ts'
 import { findingOf, type StoreFinding, type ValueReply } from './value-messages.ts'
 import { listHubs, listNodes, type ValueNode } from './value-nodes.ts'
 import type { ValueKey, ValueHolder, ValueReference } from './value-reference.ts'
@@ -137,6 +139,7 @@ export class ValueClient {
     const startMs = clock.nowMs()
     let wasEmpty = false
     let offset = 0
+    let stallMs = STALL_MS
     const askStore = async (): Promise<StoredValue> =>
       (await this.#storedValues?.[this.#isRelay ? 'stream' : 'get'](jobId, reference, signal)) ?? {}
     for (;;) {
@@ -145,9 +148,16 @@ export class ValueClient {
       const hostsWithout = new Set<string>()
       const nodesWithout = new Set<string>()
       const answers = new Set<ValueReply['type']>()
+      let hasStalled = false
+      const moveOn = (link: ValueLink): void => {
+        hasStalled = true
+        link.abandon()
+      }
       for await (const place of this.#placesOf(reference)) {
         try {
-          await using link = await this.#open(place)
+          // Without places, the node may have to download the value from the store first.
+          const slowNodes = reference.places.length === 0 ? undefined : this.#peerCopies?.slowNodes
+          await using link = await this.#open(place, slowNodes?.watch(place, moveOn, stallMs))
           this.#patience.answered(place.host)
           while (offset < reference.bytes) {
             const { reply, lines } = await link.request({ type: 'read', jobId, hash: reference.hash, offset })
@@ -169,6 +179,8 @@ export class ValueClient {
       // Ask the store even for a value that was written to disks, because the nodes upload those values later.
       const { parts, problem, trouble } = first ?? (await askStore())
       if (parts !== undefined) return yield* after(offset, parts)
+      // A slow node may have the value. It checks the whole file before the first chunk, which can take long.
+      if (hasStalled) stallMs *= 2
       // If a node says that the store lacks the value, believe it: this process may never reach the store.
       const isStoreDown = trouble !== undefined && (answers.has('storeDown') || !answers.has('missing'))
       if (isStoreDown || (nodesWithout.size < PEER_COUNT && (await this.#peerCopies?.isStoreless(signal)))) {
@@ -176,6 +188,8 @@ export class ValueClient {
         await sleep(clock, LOOK_AGAIN_MS, signal)
         continue
       }
+      signal?.throwIfAborted()
+      if (hasStalled) continue
       if (reference.places.length === 0) throw new ValueLostError(jobId, reference, [], problem)
       const unanswered = (places: readonly ValueHolder[]): readonly string[] =>
         [...new Set(places.map(({ host }) => host))].filter(host => !hostsWithout.has(host))
@@ -248,19 +262,23 @@ export class ValueClient {
     if (this.#store !== undefined) return putValue(this.#store, jobId, chunks())
     const { random } = this.#zk.platform
     const disks = new Set(except.map(place => this.diskOf(place)))
-    let reference: ValueReference | undefined
     const nodes = shuffle(random, [...(await this.nodes())])
     // A copy on a drained node is better than none.
-    for (const { place } of nodes.toSorted((a, b) => Number(a.isDrained) - Number(b.isDrained))) {
-      const key = disks.has(this.diskOf(place))
-        ? undefined
-        : await this.write(place, jobId, chunks(), isStored)
-      if (key === undefined) continue
-      reference = { ...key, places: [...(reference?.places ?? []), place] }
-      disks.add(this.diskOf(place))
-      if (reference.places.length === copies) break
+    const places = nodes
+      .toSorted((a, b) => Number(a.isDrained) - Number(b.isDrained))
+      .map(({ place }) => place)
+    const writeTo = (place: ValueHolder) => async (hedge: HedgedWrite) => {
+      if (disks.has(this.diskOf(place))) return undefined
+      const key = await this.write(place, jobId, chunks(), isStored, hedge)
+      if (key !== undefined) disks.add(this.diskOf(place))
+      return key && { key, place }
     }
-    return reference
+    const written = await hedgeWrites(copies, this.#quickFirst(places).map(writeTo))
+    return written[0] && { ...written[0].key, places: written.map(({ place }) => place) }
+  }
+
+  #quickFirst(places: readonly ValueHolder[]): readonly ValueHolder[] {
+    return this.#peerCopies?.slowNodes.sort(places) ?? places
   }
 
   /**
@@ -288,8 +306,9 @@ export class ValueClient {
     jobId: string,
     chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
     isStored?: boolean,
+    hedge?: HedgedWrite,
   ): Promise<ValueKey | undefined> {
-    return this.#visit(place, async link => {
+    const transfer = async (link: ValueLink): Promise<ValueKey | undefined> => {
       const send = async (bytes: Uint8Array): Promise<ValueReply> => {
         const { reply } = await link.request({ type: 'write', jobId, isStored }, [
           Buffer.from(bytes).toString('base64'),
@@ -300,7 +319,12 @@ export class ValueClient {
       for await (const chunk of chunks) if ((await send(chunk)).type !== 'ready') return undefined
       const reply = await send(new Uint8Array())
       return reply.type === 'written' ? { hash: reply.hash, bytes: reply.bytes } : undefined
-    })
+    }
+    return this.#visit(
+      place,
+      transfer,
+      hedge && this.#peerCopies?.slowNodes.watch(place, link => hedge.onStall(() => link.abandon())),
+    )
   }
 
   /** Returns which of these values a node has, by name. Returns `undefined` if the node is leaving or cannot be reached. */
@@ -346,7 +370,7 @@ export class ValueClient {
   async *#placesOf({ places }: ValueReference): AsyncGenerator<ValueHolder> {
     const known = (this.#nodes ?? (await this.nodes())).map(({ place }) => place)
     const first = places.filter(place => isAmong(place, known))
-    yield* first
+    yield* this.#quickFirst(first)
     const members = (await this.nodes()).map(({ place }) => place)
     const others = members.filter(place => !isAmong(place, first))
     const hosts = places.map(({ host }) => host)
@@ -356,9 +380,13 @@ export class ValueClient {
   }
 
   /** Returns `undefined` if the link fails. */
-  async #visit<T>(place: ValueHolder, use: (link: ValueLink) => Promise<T>): Promise<T | undefined> {
+  async #visit<T>(
+    place: ValueHolder,
+    use: (link: ValueLink) => Promise<T>,
+    stall?: StallWatch,
+  ): Promise<T | undefined> {
     try {
-      await using link = await this.#open(place)
+      await using link = await this.#open(place, stall)
       return await use(link)
     } catch (error) {
       if (!(error instanceof LinkError)) throw error
@@ -373,8 +401,8 @@ export class ValueClient {
     this.#failures.set(labelOf(place), reason)
   }
 
-  async #open(place: ValueHolder): Promise<ValueLink> {
-    const link = new ValueLink(await this.#network.open(), this.#zk.platform.clock, place)
+  async #open(place: ValueHolder, stall?: StallWatch): Promise<ValueLink> {
+    const link = new ValueLink(await this.#network.open(), this.#zk.platform.clock, place, stall)
     await link.opened
     return link
   }

@@ -1,4 +1,4 @@
-import { deferred, type Clock, type Deferred, type Network } from '@conclave/core'
+import { deferred, type Clock, type Deferred, type Network, type Timer } from '@conclave/core'
 import { LinkError } from '../../base/link/link.ts'
 import { ServiceLink } from '../../base/link/service-link.ts'
 import type { ValueReply, ValueRequest } from './value-messages.ts'
@@ -9,27 +9,33 @@ interface Answer {
   readonly lines: readonly string[]
 }
 
+/** Tells the user of a link that a node is slow, for example because its disk hangs. */
+export interface StallWatch {
+  /** How long the opening of the link, or one request, may take. */
+  readonly afterMs: number
+  /** The link stays open, unless this calls `abandon`. */
+  readonly onStall: (link: ValueLink) => void
+}
+
 /** A link on which each request waits for its reply. */
 export class ValueLink implements AsyncDisposable {
   readonly opened: Promise<void>
   readonly #link: ServiceLink
+  readonly #opening = deferred()
+  readonly #watchStall: () => Timer | undefined
   #waiting: Deferred<Answer> | undefined
   #failure: LinkError | undefined
 
-  constructor(network: Network, clock: Clock, { nodeId, host, port }: ValueHolder) {
+  constructor(network: Network, clock: Clock, { nodeId, host, port }: ValueHolder, stall?: StallWatch) {
     const endpoint = { host, port }
-    const opening = deferred()
-    this.opened = opening.promise
+    this.#watchStall = () => stall && clock.setTimer(stall.afterMs, () => stall.onStall(this))
+    this.opened = this.#watched(this.#opening.promise)
     this.#link = new ServiceLink(
       { network, clock, endpoint, nodeId, service: 'values' },
       {
-        onOpen: () => opening.resolve(),
+        onOpen: () => this.#opening.resolve(),
         onMessage: (reply, lines) => this.#waiting?.resolve({ reply: reply as ValueReply, lines }),
-        onClose: error => {
-          this.#failure = new LinkError(`node ${nodeId} cannot be reached`, error)
-          opening.reject(this.#failure)
-          this.#waiting?.reject(this.#failure)
-        },
+        onClose: error => this.#fail(new LinkError(`node ${nodeId} cannot be reached`, error)),
       },
     )
   }
@@ -38,12 +44,29 @@ export class ValueLink implements AsyncDisposable {
     if (this.#failure !== undefined) return Promise.reject(this.#failure)
     this.#waiting = deferred<Answer>()
     this.#link.send(request, lines)
-    return this.#waiting.promise
+    return this.#watched(this.#waiting.promise)
+  }
+
+  /** Closes the link, and fails the request in flight. */
+  abandon(): void {
+    this.#fail(new LinkError('it answers too slowly'))
+    this.#link.close()
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     this.#link.close()
     return Promise.resolve()
+  }
+
+  #fail(failure: LinkError): void {
+    this.#failure ??= failure
+    this.#opening.reject(this.#failure)
+    this.#waiting?.reject(this.#failure)
+  }
+
+  #watched<T>(answer: Promise<T>): Promise<T> {
+    const timer = this.#watchStall()
+    return timer === undefined ? answer : answer.finally(() => timer.cancel())
   }
 }
 
