@@ -368,3 +368,65 @@ test('health - single or uncounted copies on one hub end the redundancy of all, 
   faults[2] = { node: { copies: { singles: 0 } } }
   expect(answers(2)).toEqual(Array(3).fill('serving true'))
 })
+
+describe('health - a sick machine', () => {
+  const OPEN = sparing({ b: undefined, c: undefined })
+  const SLOW = { disk: 'slow' } as const
+  const TESTED = { isSilent: false, handshakeFailure: undefined, isTested: true }
+  const problemsOf = ({ view }: Health, hub: number) =>
+    view.members[hub]!.problems.map(({ cause, remedy }) => `${cause}: ${remedy}`).join('\n')
+
+  test.each<[string, Faults[], boolean]>([
+    ['its disk is slow', [{ ...OPEN, ...SLOW }], true],
+    ['its disk hangs', [{ ...OPEN, disk: 'stuck' }], true],
+    ['only the last hub in the election is slow, too', [{ ...OPEN, ...SLOW }, {}, SLOW], true],
+    ['the next hub is slow, too', [{ ...OPEN, ...SLOW }, SLOW], false],
+    ['the next hub has no quorum', [{ ...OPEN, ...SLOW }, FAULTS.quorum], false],
+    ['the next hub lacks the store', [{ ...OPEN, ...SLOW }, FAULTS.storeDown], false],
+    ['the next hub is down', [{ ...OPEN, ...SLOW }, { isDown: true }], false],
+    ['the next hub cannot be reached', [{ ...sparing({ b: 'no answer' }), ...SLOW }], false],
+    ['its disk is nearly full', [{ ...OPEN, ...FAULTS.lowDisk }], false],
+    ['only a follower is slow', [OPEN, SLOW], false],
+  ])('whether the leader resigns if %s', (_, sick, resigns) => {
+    const { pass, faults, resignations } = hubs()
+    faults.push(...sick)
+    expect(pass(20).map(({ view }) => view.survivesLoss)).toEqual([false, false, false])
+    expect(resignations).toEqual(resigns ? [6] : [])
+  })
+
+  test.each<[Faults, RegExp]>([
+    [SLOW, /disk is slow.*a faster disk/],
+    [{ disk: 'stuck' }, /disk hangs.*kernel's log/],
+    [{ server: { ...TESTED, isSilent: true } }, /may be frozen.*restarts it/],
+    [{ server: { ...TESTED, handshakeFailure: 'bad key' } }, /fails a TLS handshake.*bad key.*reload/],
+    [{ sees: { b: { handshakeFailure: 'bad key' } } }, /server of the hub b fails a TLS handshake/],
+    [{ sees: { b: { failure: 'no such name', isUnresolved: true } } }, /no such name: add that name/],
+  ])('every hub shows the risk of %j', (fault, text) => {
+    const { pass, faults } = hubs()
+    faults.push({}, {}, fault)
+    const healths = pass(13)
+    for (const { view } of healths) expect(view.survivesLoss).toBe(false)
+    expect(problemsOf(healths[0]!, 2)).toMatch(text)
+  })
+
+  test.each<[Faults]>([
+    [{ server: { ...TESTED, isTested: false } }],
+    [{ sees: { b: { isUntested: true } } }],
+  ])('the answer is no until the first handshake: %j', fault => {
+    const { pass, faults } = hubs(3, [fault])
+    expect(pass(2)[0]!.view.survivesLoss).toBe(false)
+    faults[0] = { server: TESTED }
+    expect(pass(2)[0]!.view.survivesLoss).toBe(true)
+  })
+
+  test.each<[Faults]>([[{ isDown: true }], [{ phase: 'starting' }]])(
+    'the cause of a failed start comes first: %j',
+    fault => {
+      const lastFailure = { cause: 'its log is damaged', remedy: 'empty its folder' }
+      const [health] = hubs(3, [{ sees: { c: { lastFailure } } }, {}, fault]).pass(1)
+      expect(problemsOf(health!, 2)).toMatch(
+        /^the hub has exited with an error: its log is damaged: empty its/,
+      )
+    },
+  )
+})

@@ -1,6 +1,16 @@
 import { z } from 'zod'
 
-export const HubCheck = z.enum(['quorum', 'leader', 'store', 'disk', 'memory', 'clock', 'peer', 'identity'])
+export const HubCheck = z.enum([
+  'quorum',
+  'leader',
+  'store',
+  'disk',
+  'memory',
+  'clock',
+  'peer',
+  'identity',
+  'server',
+])
 
 export const HubsHealth = z
   .object({

@@ -1,22 +1,24 @@
 import { rm, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { nodeDisk, type Clock, type Timer } from '@conclave/core'
+import { DiskMachine } from './disk-machine.ts'
 import type { Facts } from './facts.ts'
 
-const TICK_MS = 2_000
-/** A write that takes this long has failed. */
-const MAX_SLOW_TICKS = 5
+const TICK_MS = 250
+const WRITE_INTERVAL_MS = 2_000
 /** Room for a few logs of the server. */
 export const MIN_FREE_BYTES = 64 * 1024 * 1024
 const BLOCK = Buffer.alloc(4_096, 1)
 
 /** Watches the disk of a hub whose server does not tell of it. A write also finds a quota, and a disk that has become read-only. */
 export class DiskWatch {
-  state: Facts['disk']
   readonly #clock: Clock
   readonly #file: string
+  readonly #machine = new DiskMachine()
+  #space: 'low' | 'full' | undefined
   #isChecking = false
-  #slowTicks = 0
+  /** This time is a sum of ticks, so that a stall of the hub itself does not count. */
+  #sinceWriteMs = Infinity
   #timer: Timer | undefined
 
   constructor(clock: Clock, file: string) {
@@ -24,10 +26,16 @@ export class DiskWatch {
     this.#file = file
   }
 
+  get state(): Facts['disk'] {
+    const pace = this.#machine.state
+    return this.#space === 'full' && pace !== 'stuck' ? 'full' : (pace ?? this.#space)
+  }
+
   start(): void {
     this.#timer = this.#clock.setTimer(TICK_MS, () => this.start())
-    if (!this.#isChecking) void this.#check()
-    else if (++this.#slowTicks >= MAX_SLOW_TICKS) this.state = 'full'
+    this.#sinceWriteMs += TICK_MS
+    if (this.#isChecking) this.#machine.onWaited(TICK_MS)
+    else if (this.#sinceWriteMs >= WRITE_INTERVAL_MS) void this.#check()
   }
 
   close(): void {
@@ -36,16 +44,17 @@ export class DiskWatch {
 
   async #check(): Promise<void> {
     this.#isChecking = true
+    this.#sinceWriteMs = 0
     try {
       await writeFile(this.#file, BLOCK, { flush: true })
       await rm(this.#file)
       // Some network file systems always report 0.
       const freeBytes = await nodeDisk.freeBytes(dirname(this.#file)).catch(() => 0)
-      this.state = freeBytes > 0 && freeBytes < MIN_FREE_BYTES ? 'low' : undefined
+      this.#space = freeBytes > 0 && freeBytes < MIN_FREE_BYTES ? 'low' : undefined
     } catch {
-      this.state = 'full'
+      this.#space = 'full'
     }
-    this.#slowTicks = 0
+    this.#machine.onWritten()
     this.#isChecking = false
   }
 }

@@ -18,6 +18,10 @@ export interface HealthReport {
   readonly lostLeader?: string | undefined
   /** Whether this hub has not confirmed that each large value has two copies, or a store. */
   readonly doubtsCopies?: boolean | undefined
+  /** Whether this hub has not finished a TLS handshake with its own server yet. */
+  readonly doubtsServer?: boolean | undefined
+  /** Whether its disk stays slow, or hangs. */
+  readonly hasSlowDisk?: boolean | undefined
 }
 
 /** Another hub, as of the last question to it. */
@@ -28,6 +32,12 @@ export interface PeerFacts {
   readonly failure?: string | undefined
   /** Whether the answer has come, but does not fit this hub. */
   readonly isMismatch?: boolean | undefined
+  readonly isUnresolved?: boolean | undefined
+  /** Why that hub has ended, until it finishes a start. */
+  readonly lastFailure?: Pick<HubProblem, 'cause' | 'remedy'> | undefined
+  /** Whether this hub has not tried a TLS handshake with its server yet. */
+  readonly isUntested?: boolean | undefined
+  readonly handshakeFailure?: string | undefined
   /** The ports of its server that this hub cannot reach. */
   readonly closedPorts?: readonly number[] | undefined
   /** The port for followers, which a server opens while it leads or follows. Absent unless the servers of both hubs run. */
@@ -40,10 +50,20 @@ export interface PeerFacts {
   readonly reaches?: 'self' | 'another' | 'nobody' | undefined
 }
 
+/** A hub's own Apache ZooKeeper, while it runs. */
+export interface ServerFacts {
+  readonly isSilent: boolean
+  /** Why the other servers could not connect for an election. */
+  readonly handshakeFailure: string | undefined
+  /** Whether it has finished a TLS handshake since its start. */
+  readonly isTested: boolean
+}
+
 /** How a hub that runs a server learns of the other two. */
 export interface HubPeers {
   readonly self: string
   readonly others: readonly PeerFacts[]
+  readonly server: ServerFacts | undefined
   /** Whether another process answers at this hub's own address. */
   readonly hasTwin: boolean
   /** The other hubs get this report from now on. */
@@ -57,8 +77,9 @@ export interface Facts {
   /** `single` has the embedded server, `peer` is one of three hubs, and a `guest` uses an existing ensemble. */
   readonly kind: 'single' | 'peer' | 'guest'
   readonly hasQuorum: boolean
-  /** `low`: the disk still takes writes. */
-  readonly disk: 'low' | 'full' | undefined
+  /** `low`: the disk is nearly full. `full`: writes fail. `stuck`: a write hangs. */
+  readonly disk: 'low' | 'full' | 'slow' | 'stuck' | undefined
+  readonly server?: ServerFacts | undefined
   readonly isMemoryFull: boolean
   /** Absent until the hub's node has started. */
   readonly node: HubNodeFacts | undefined

@@ -5,8 +5,8 @@
 import { HUB_NODE_ID, type HubsHealth } from '@conclave/cluster'
 import type { Facts, HealthReport } from './facts.ts'
 import { viewOf } from './hubs-view.ts'
-import { Harm, problemsOf, type Problem } from './problems.ts'
-import { Resignation } from './resignation.ts'
+import { Harm, isDiskSlow, problemsOf, type Problem } from './problems.ts'
+import { Resignation, type ResignationReason } from './resignation.ts'
 
 /** How long another hub must stay better off. In that time, it notices and reports a fault that it shares. */
 export const HOLD_MS = {
@@ -76,21 +76,18 @@ export class HealthMachine {
       })),
       lostLeader: problems.find(each => each.lostLeader !== undefined)?.lostLeader,
       doubtsCopies: facts.node?.copies && facts.node.copies.singles !== 0,
+      doubtsServer: facts.server && !facts.server.isTested,
+      hasSlowDisk: isDiskSlow(facts),
     }
     const view = viewOf(facts, report)
     const lines = facts.phase === 'stopping' ? [] : this.#linesOf(problems, state, view)
-    const resigns = this.#resignation.isDue(facts, harm, nowMs)
-    if (resigns)
-      lines.push({
-        level: 'warn',
-        message: `no other hub reaches this leader at ${facts.node!.leader!.address}, so it resigns`,
-        fields: { remedy: 'open that port between all hubs' },
-      })
+    const reason = this.#resignation.step(facts, harm, nowMs)
+    if (reason !== undefined) lines.push(resignationLine(reason, facts))
     this.#problems = problems
     this.#state = state
     const causeOf = (key: string): string | undefined => problems.find(each => each.key === key)?.cause
-    const whyFull = causeOf(facts.disk === 'full' ? 'disk' : 'memory')
-    return { health: { ...report, whyFull, view }, lines, resigns }
+    const whyFull = causeOf(facts.disk === 'full' || facts.disk === 'stuck' ? 'disk' : 'memory')
+    return { health: { ...report, whyFull, view }, lines, resigns: reason !== undefined }
   }
 
   #nextState({ phase, hasQuorum }: Facts, hasRefuge: boolean, isSettled: boolean): OwnState {
@@ -122,6 +119,15 @@ export class HealthMachine {
       })
     if (survivesLoss === true || this.#survivesLoss !== undefined) this.#survivesLoss = survivesLoss
     return lines
+  }
+}
+
+function resignationLine(reason: ResignationReason, { node }: Facts): LogLine {
+  if (reason === 'disk') return { level: 'warn', message: "this leader's disk is slow, so it resigns" }
+  return {
+    level: 'warn',
+    message: `no other hub reaches this leader at ${node!.leader!.address}, so it resigns`,
+    fields: { remedy: 'open that port between all hubs' },
   }
 }
 

@@ -64,18 +64,19 @@ export class HealthMonitor {
       disk: server?.shortage === 'disk' ? 'full' : disk,
       isMemoryFull: server?.shortage === 'memory',
       node: service?.facts,
+      server: peers?.server,
       peers: peers?.others ?? [],
       hasTwin: peers?.hasTwin === true,
     }
     const { health, lines, resigns } = this.#machine.step(facts, this.#nowMs)
     this.#last = { urgent: urgentOf(sources), health }
     for (const { level, message, fields } of lines) this.#logger.log(level, message, fields)
-    const { state, harm, problems, lostLeader, doubtsCopies } = health
-    if (peers !== undefined) peers.report = { state, harm, problems, lostLeader, doubtsCopies }
+    const { whyFull, view, ...report } = health
+    if (peers !== undefined) peers.report = report
     if (service === undefined) return health
     if (resigns) service.resign()
-    service.trouble = health.whyFull
-    service.hubs = health.view
+    service.trouble = whyFull
+    service.hubs = view
     const { length } = facts.peers.filter(({ report }) =>
       report?.problems.some(({ check }) => check === 'store'),
     )

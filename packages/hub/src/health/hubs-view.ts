@@ -10,14 +10,20 @@ export function viewOf({ name, kind, peers, node }: Facts, own: HealthReport): H
   const memberOf = (peer: PeerFacts): Omit<HubHealth, 'problems'> & Pick<HealthReport, 'problems'> => ({
     name: peer.name,
     state: peer.report?.state ?? (peer.failure === undefined ? 'unknown' : 'silent'),
-    problems: peer.report ? told(peer.report) : own.problems.filter(({ about }) => about === peer.name),
+    problems: [
+      ...failureOf(peer),
+      ...(peer.report ? told(peer.report) : own.problems.filter(({ about }) => about === peer.name)),
+    ],
   })
   const members = [{ name, state: own.state, problems: told(own) }, ...peers.map(memberOf)]
   const areAllFit =
     members.every(
       ({ state, problems }) => ['serving', 'unknown'].includes(state) && !problems.some(each => each.isRisk),
     ) && unheard.every(({ nodeId }) => node?.candidates.includes(nodeId))
-  const hasAllCopies = ![own, ...peers.map(({ report }) => report)].some(report => report?.doubtsCopies)
+  const reports = [own, ...peers.map(({ report }) => report)]
+  const hasDoubts =
+    reports.some(report => report?.doubtsCopies || report?.doubtsServer) ||
+    peers.some(({ isUntested }) => isUntested)
   return {
     members: members
       .map(member => ({
@@ -25,6 +31,12 @@ export function viewOf({ name, kind, peers, node }: Facts, own: HealthReport): H
         problems: member.problems.map(({ check, cause, remedy }) => ({ check, cause, remedy })),
       }))
       .sort((a, b) => (a.name < b.name ? -1 : 1)),
-    ...(kind !== 'guest' && { survivesLoss: peers.length === 2 && areAllFit && hasAllCopies }),
+    ...(kind !== 'guest' && { survivesLoss: peers.length === 2 && areAllFit && !hasDoubts }),
   }
+}
+
+function failureOf({ lastFailure }: PeerFacts): ToldProblem[] {
+  if (lastFailure === undefined) return []
+  const { cause, remedy } = lastFailure
+  return [{ check: 'server', cause: `the hub has exited with an error: ${cause}`, remedy, isRisk: true }]
 }

@@ -15,7 +15,7 @@ export interface Problem extends ToldProblem {
 
 /** A clock that is off by this much is a problem, because schedules and delays notice it after a failover. */
 const CLOCK_WARNING_MS = 10_000
-/** Beyond this distance from two agreeing peers, a hub stops its server. See `ClockVoteMachine`. */
+/** Beyond this distance from two agreeing peers, a hub stops its server. See `StandAsideMachine`. */
 export const MAX_SKEW_MS = 60_000
 /**
  * A clock that is off by this much endangers the cluster. At a day, the servers refuse each other's newest
@@ -30,9 +30,23 @@ const FOREIGN_STORE_REMEDIES: Readonly<Record<Facts['kind'], string>> = {
   guest: SHARE_STORE,
 }
 
+const FREE_SPACE = 'free some space on the disk of --data, or enlarge it'
+const DISK_PROBLEMS: Readonly<Record<NonNullable<Facts['disk']>, Pick<Problem, 'cause' | 'remedy'>>> = {
+  low: { cause: "the hub's disk is nearly full", remedy: FREE_SPACE },
+  full: { cause: "the hub's disk takes no writes, and may be full", remedy: FREE_SPACE },
+  slow: {
+    cause: "the hub's disk is slow: its writes take more than a second",
+    remedy: 'stop what else loads the disk of --data, give the hub a faster disk, or replace its machine',
+  },
+  stuck: {
+    cause: "the hub's disk hangs: a write has not finished within 10 s",
+    remedy: "check the disk of --data in the kernel's log, and repair or replace its machine",
+  },
+}
+
 /** Lists the problems of a hub. Causes come before their consequences. */
 export function problemsOf(facts: Facts): Problem[] {
-  const checks = [identity, clock, disk, memory, quorumPort, quorum, store, leader, peers, copies]
+  const checks = [identity, clock, disk, memory, server, quorumPort, quorum, store, leader, peers, copies]
   return checks.flatMap(find => find(facts) ?? [])
 }
 
@@ -94,16 +108,34 @@ function roughly(ms: number): string {
 function disk(facts: Facts): Problem | undefined {
   if (facts.disk === undefined) return undefined
   return {
+    ...DISK_PROBLEMS[facts.disk],
     key: 'disk',
     check: 'disk',
-    cause:
-      facts.disk === 'full'
-        ? "the hub's disk takes no writes, and may be full"
-        : "the hub's disk is nearly full",
-    remedy: 'free some space on the disk of --data, or enlarge it',
     harm: Harm.disk,
     isRisk: true,
     graceMs: 0,
+  }
+}
+
+export function isDiskSlow(facts: Facts): boolean {
+  return facts.disk === 'slow' || facts.disk === 'stuck'
+}
+
+function server(facts: Facts): Problem | undefined {
+  const common = { key: 'server', check: 'server', harm: Harm.none, isRisk: true, graceMs: 0 } as const
+  if (facts.server?.isSilent === true)
+    return {
+      ...common,
+      cause: "the hub's ZooKeeper does not answer, and may be frozen",
+      remedy:
+        "wait, because the hub restarts it after 30 s; if this repeats, check the machine's memory and CPU",
+    }
+  if (facts.server?.handshakeFailure === undefined) return undefined
+  return {
+    ...common,
+    cause: `the hub's ZooKeeper fails a TLS handshake, so it cannot take part in an election (${facts.server.handshakeFailure})`,
+    remedy:
+      'wait, because the hub makes it reload its certificate; if the problem stays, read the logs of that hub',
   }
 }
 
@@ -231,9 +263,16 @@ function peers({ peers: others, node, hasQuorum }: Facts): Problem[] {
 }
 
 function peerProblem(
-  { name, nodeId, failure, isMismatch, closedPorts = [], report }: PeerFacts,
+  { name, nodeId, failure, isMismatch, isUnresolved, handshakeFailure, closedPorts = [], report }: PeerFacts,
   node: Facts['node'],
 ): Pick<Problem, 'cause' | 'remedy' | 'graceMs'> | undefined {
+  if (failure !== undefined && isUnresolved === true)
+    return {
+      cause: failure,
+      remedy:
+        'add that name to DNS or to /etc/hosts; where cloud-init manages that file, also add it to the template in /etc/cloud/templates',
+      graceMs: 0,
+    }
   if (failure !== undefined)
     return {
       cause: failure,
@@ -248,6 +287,13 @@ function peerProblem(
       remedy:
         'open the ports between the hubs in both directions; if they are open, read the log of that hub',
       graceMs: 5_000,
+    }
+  // A hub that reports a problem of its own server knows the cause better.
+  if (handshakeFailure !== undefined && report?.problems.some(({ check }) => check === 'server') !== true)
+    return {
+      cause: `the server of the hub ${name} fails a TLS handshake, so it cannot take part in an election (${handshakeFailure})`,
+      remedy: 'check the clocks and the network of both machines; if they are sound, restart that hub',
+      graceMs: 10_000,
     }
   const spare = node?.spares.find(each => each.nodeId === nodeId)
   // The session of a hub's last run keeps its candidate for a while.

@@ -1,34 +1,37 @@
-import type { Facts } from './facts.ts'
-import { Harm } from './problems.ts'
+import type { Facts, PeerFacts } from './facts.ts'
+import { GrowingPause } from './growing-pause.ts'
+import { Harm, isDiskSlow } from './problems.ts'
 
-/**
- * How long the reason for a resignation must last. In this time, the leader notices if the ports of the other
- * hubs have closed too.
- */
+/** How long the reason for a resignation must last. In this time, the other hubs report a fault that they share. */
 const HOLD_MS = 4_000
-/**
- * The pause between two resignations. It doubles until there has been none for an hour, because a drained hub
- * gives the lead back.
- */
-const REST = { firstMs: 30_000, maxMs: 600_000, forgetMs: 3_600_000 }
 
-/** Decides when a leading hub resigns: no other hub reaches it, but it reaches a hub that is fit to lead. */
+export type ResignationReason = 'unreachable' | 'disk'
+
+/** Decides when a leading hub resigns for a hub that is fit to lead: no other hub reaches it, or its disk is slow. */
 export class Resignation {
-  #cutOffSinceMs: number | undefined
-  #rest = { sinceMs: -Infinity, forMs: 0 }
+  readonly #pause = new GrowingPause()
+  #lasting: { readonly reason: ResignationReason; readonly sinceMs: number } | undefined
 
-  isDue(facts: Facts, harm: number, nowMs: number): boolean {
-    this.#cutOffSinceMs = hasBetterLeader(facts, harm) ? (this.#cutOffSinceMs ?? nowMs) : undefined
-    const { sinceMs, forMs } = this.#rest
-    if (this.#cutOffSinceMs === undefined || nowMs < Math.max(this.#cutOffSinceMs + HOLD_MS, sinceMs + forMs))
-      return false
-    const isRecent = nowMs - sinceMs < REST.forgetMs
-    this.#rest = { sinceMs: nowMs, forMs: isRecent ? Math.min(2 * forMs, REST.maxMs) : REST.firstMs }
-    return true
+  step(facts: Facts, harm: number, nowMs: number): ResignationReason | undefined {
+    // The time of a slow disk also runs while another hub leads, because this hub may be elected later.
+    const reason = isCutOff(facts, harm) ? 'unreachable' : isDiskSlow(facts) ? 'disk' : undefined
+    if (reason !== this.#lasting?.reason) this.#lasting = reason && { reason, sinceMs: nowMs }
+    if (this.#lasting === undefined || nowMs < this.#lasting.sinceMs + HOLD_MS) return undefined
+    if (reason === 'disk' && !hasBetterSuccessor(facts, harm)) return undefined
+    return this.#pause.tryMove(nowMs) ? reason : undefined
   }
 }
 
-function hasBetterLeader({ phase, hasQuorum, node, peers }: Facts, harm: number): boolean {
+/** The next hub in the election gets the lead, so only that hub counts. */
+function hasBetterSuccessor({ phase, node, peers }: Facts, harm: number): boolean {
+  const next = node?.spares[0]
+  if (phase !== 'open' || node?.leader?.isOwn !== true || next === undefined) return false
+  const report: PeerFacts['report'] = peers.find(({ nodeId }) => nodeId === next.nodeId)?.report
+  if (report === undefined || next.unreachable !== undefined) return false
+  return (report.harm & (Harm.out | Harm.disk)) === 0 && report.harm < harm
+}
+
+function isCutOff({ phase, hasQuorum, node, peers }: Facts, harm: number): boolean {
   if (phase !== 'open' || !hasQuorum || node?.leader?.isOwn !== true) return false
   const { leader, spares } = node
   // A hub of 0.5.0 tells nothing, so it may reach this leader.

@@ -5,7 +5,7 @@
 // connection, and dials again (`QuorumCnxManager.handleConnection`). The launcher's `run-server.sh` does the same for an ensemble.
 
 import { isIPv4 } from 'node:net'
-import { nodeClock, type Endpoint, type Network } from '@conclave/core'
+import { nodeClock, nodeNetwork, type Endpoint, type Network } from '@conclave/core'
 import { listenHostOf, portOf, type Peer } from './peer-list.ts'
 
 /** The delay before the first renewal. Most elections on sound connections take less time. */
@@ -34,16 +34,20 @@ export async function renewElectionLinks(
   peers: readonly Peer[],
   self: Peer,
 ): Promise<void> {
-  const ownHost = listenHostOf(self) === self.host ? self.host : '127.0.0.1'
   const renew = async (other: Peer): Promise<void> => {
     const [lower, higher] = other.id < self.id ? [other, self] : [self, other]
-    const addresses = await network.lookup(higher === self ? ownHost : higher.host)
-    // Java makes the same choice.
-    const host = addresses.find(address => isIPv4(address)) ?? addresses[0]!
-    await call(network, { host, port: portOf(higher, 'election') }, lower.id)
+    await call(network, await electionEndpointOf(higher, self), lower.id)
   }
   // A peer that is down needs no connection, and the supervisor reports that peer.
   await Promise.allSettled(peers.filter(({ id }) => id !== self.id).map(renew))
+}
+
+/** Where this hub reaches the election port of a server, which may be its own. */
+export async function electionEndpointOf(peer: Peer, self: Peer): Promise<Endpoint> {
+  const isOnAllAddresses = peer === self && listenHostOf(self) !== self.host
+  const addresses = await nodeNetwork.lookup(isOnAllAddresses ? '127.0.0.1' : peer.host)
+  // Java makes the same choice.
+  return { host: addresses.find(address => isIPv4(address)) ?? addresses[0]!, port: portOf(peer, 'election') }
 }
 
 function call(network: Network, endpoint: Endpoint, id: number): Promise<void> {

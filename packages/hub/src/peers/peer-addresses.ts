@@ -29,7 +29,7 @@ export async function lookUpPeers(peers: readonly Peer[]): Promise<void> {
 }
 
 /** Gives Java the addresses that this process knows. */
-export function writeAddresses(folder: PeerFolder, peers: readonly Peer[]): void {
+export async function writeAddresses(folder: PeerFolder, peers: readonly Peer[]): Promise<void> {
   const names = hostNamesOf(peers)
   const lines = names.flatMap(host =>
     // Java takes the first address, and prefers IPv4 in answers of DNS too.
@@ -37,7 +37,7 @@ export function writeAddresses(folder: PeerFolder, peers: readonly Peer[]): void
   )
   const own = ['localhost', hostname()].filter(name => !names.includes(name.toLowerCase()))
   const text = [...lines, OWN_NAMES, ...own.map(name => `127.0.0.1 ${name}\n`)].join('')
-  if (text !== readHosts(folder)) folder.write(HOSTS_FILE, text)
+  if (text !== readHosts(folder)) await folder.write(HOSTS_FILE, text)
 }
 
 function hostNamesOf(peers: readonly Peer[]): readonly string[] {

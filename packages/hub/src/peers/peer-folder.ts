@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
-import { rm, writeFile } from 'node:fs/promises'
+import { rename, rm, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { acceptFormat, codeOf, messageOf, nodeDisk, parseJson, UsageError } from '@conclave/core'
 import { dataFilesIn, hasWrites, PEER_FOLDER, removeEmptyFiles, serverFile } from '@conclave/launcher'
@@ -23,6 +23,7 @@ export class PeerFolder {
   readonly #data: string
   readonly #seed: string
   readonly #permission: string
+  #lastWrite = Promise.resolve()
 
   /** Throws `NewerFormatError`, so that nothing reads or changes a newer folder. */
   constructor(dataDir: string) {
@@ -71,16 +72,20 @@ export class PeerFolder {
   }
 
   /** From now on, no single hub opens the folder, unless `undoAdoption` allows it. */
-  create(member: string): void {
+  async create(member: string): Promise<void> {
     mkdirSync(this.#data, { recursive: true, mode: 0o700 })
-    this.write(FORMAT_FILE, JSON.stringify({ format: FOLDER_FORMAT }))
-    this.write('member', member)
+    await this.write(FORMAT_FILE, JSON.stringify({ format: FOLDER_FORMAT }))
+    await this.write('member', member)
   }
 
-  /** The server never reads half a file. */
-  write(name: string, text: string): void {
-    writeFileSync(join(this.path, `${name}.new`), text, { mode: 0o600, flush: true })
-    renameSync(join(this.path, `${name}.new`), join(this.path, name))
+  /** The server never reads half a file. Writes take turns, because two writes of a file share its draft. */
+  write(name: string, text: string): Promise<void> {
+    const written = this.#lastWrite.then(async () => {
+      await writeFile(join(this.path, `${name}.new`), text, { mode: 0o600, flush: true })
+      await rename(join(this.path, `${name}.new`), join(this.path, name))
+    })
+    this.#lastWrite = written.catch(() => {})
+    return written
   }
 
   /** Returns why the disk takes no writes, if it does not. */
@@ -102,7 +107,7 @@ export class PeerFolder {
 
   /** Makes the data of the single hub those of the server. Both have the same format. */
   async adopt(epoch: number): Promise<void> {
-    this.write(ADOPTED_FILE, String(epoch))
+    await this.write(ADOPTED_FILE, String(epoch))
     await nodeDisk.syncFolder(this.path)
     this.prepareEmpty(false)
     rmSync(join(this.#data, VERSION), { recursive: true, force: true })

@@ -2,7 +2,7 @@
 
 import { portOf, type Peer } from './peer-list.ts'
 import type { PeerAnswer, PeerTalk } from './peer-talk.ts'
-import { knock, type KnockResult } from './peer-watch.ts'
+import { knock, type KnockResult } from './port-tests.ts'
 
 const PEER_PORTS = ['state', 'quorum', 'election', 'node'] as const
 

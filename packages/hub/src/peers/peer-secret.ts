@@ -27,7 +27,7 @@ export function parseSecrets(text: string | undefined): readonly string[] {
 }
 
 /** PEM. */
-interface Credentials {
+export interface Credentials {
   readonly own: string
   readonly trusted: string
 }
@@ -41,6 +41,7 @@ export function quorumCredentials(
   peers: string,
   host: string,
   nowMs: number,
+  ownKey?: KeyObject,
 ): Credentials {
   const [first, second] = secrets.map(secret => {
     const key = deriveKey(secret, peers)
@@ -52,7 +53,7 @@ export function quorumCredentials(
   })
   const period = { nowMs, endMs: nowMs + CERTIFICATE_MS }
   return {
-    own: issue(second === undefined ? first! : crossSign(first!, second, period), { host }, period),
+    own: issue(second === undefined ? first! : crossSign(first!, second, period), { host }, period, ownKey),
     trusted: toPem([...first!.chain, ...(second?.chain ?? [])]),
   }
 }

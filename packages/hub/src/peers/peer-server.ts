@@ -1,8 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { copyFileSync, readFileSync, statfsSync, statSync, truncateSync } from 'node:fs'
-import { join } from 'node:path'
 import { askServer, type SaslCredentials } from '@conclave/client'
-import { nodeClock, nodePlatform, sleep, tlsNetwork, type TlsOptions } from '@conclave/core'
+import { cpuMsOf, nodeClock, nodePlatform, sleep } from '@conclave/core'
 import {
   findProcess,
   hubZooCfg,
@@ -11,15 +10,16 @@ import {
   reportsFailedWrite,
   serverFile,
 } from '@conclave/launcher'
-import { DAY_MS } from '@conclave/launcher/certificates'
 import type { ZooKeeperInstallation } from '@conclave/server'
 import { superDigestOf } from '../server/superuser.ts'
-import { renewElectionLinks, RenewalTimer } from './election-links.ts'
+import { electionEndpointOf, renewElectionLinks, RenewalTimer } from './election-links.ts'
 import { logBytesPerSnapshot } from './log-purge.ts'
 import { HOSTS_FILE, lookUpPeers, writeAddresses } from './peer-addresses.ts'
 import type { PeerFolder } from './peer-folder.ts'
-import { loopbackOf, namesOf, portOf, serverOf, type Peer } from './peer-list.ts'
-import { quorumCredentials } from './peer-secret.ts'
+import { loopbackOf, portOf, serverOf, type Peer } from './peer-list.ts'
+import { testElectionPort } from './port-tests.ts'
+import { ServerCertificate } from './server-certificate.ts'
+import { ServerCheckMachine, type ServerMode } from './server-check-machine.ts'
 
 const LOGIN_MODULE = 'org.apache.zookeeper.server.auth.DigestLoginModule'
 const MAX_LOG_BYTES = 8 * 1024 * 1024
@@ -34,14 +34,13 @@ export interface PeerServerOptions {
 
 /** The process of a hub's Apache ZooKeeper, with its certificates and its log. */
 export class PeerServer {
-  /** The file of the certificate that the server shows to the others. */
-  readonly certificate: string
+  readonly certificate: ServerCertificate
+  /** Each start replaces it. */
+  checks = new ServerCheckMachine()
   readonly log: string
   readonly login: SaslCredentials = { username: 'hub', password: randomBytes(32).toString('hex') }
   readonly #folder: PeerFolder
   readonly #options: PeerServerOptions
-  #certifiedAtMs = 0
-  #tls: TlsOptions = {}
   #renewal = new RenewalTimer()
   /** The size of the log at the last look. */
   #seenLogBytes = 0
@@ -49,12 +48,18 @@ export class PeerServer {
   constructor(folder: PeerFolder, options: PeerServerOptions) {
     this.#folder = folder
     this.#options = options
-    this.certificate = join(folder.path, 'quorum.pem')
+    this.certificate = new ServerCertificate(folder, options)
     this.log = serverFile(folder.path, 'log')
   }
 
   get isRunning(): boolean {
     return findProcess(this.#folder.path) !== undefined
+  }
+
+  /** Absent unless the server runs on Linux. */
+  get cpuMs(): number | undefined {
+    const { pid } = findProcess(this.#folder.path) ?? {}
+    return pid === undefined ? undefined : cpuMsOf(pid)
   }
 
   /** The last line of the log that names an error. */
@@ -80,11 +85,15 @@ export class PeerServer {
     const { peers, self, installation } = this.#options
     // Java finds a late address in the file at its next attempt.
     await Promise.race([lookUpPeers(peers), sleep(nodeClock, LOOKUP_MS)])
-    this.#certify(nodeClock.wallMs())
-    writeAddresses(this.#folder, peers)
+    await this.certificate.install(nodeClock.wallMs())
+    await this.updateAddresses()
+    this.checks = new ServerCheckMachine()
     this.#renewal = new RenewalTimer()
     const { username, password } = this.login
-    this.#folder.write('jaas.conf', `Server { ${LOGIN_MODULE} required user_${username}="${password}"; };\n`)
+    await this.#folder.write(
+      'jaas.conf',
+      `Server { ${LOGIN_MODULE} required user_${username}="${password}"; };\n`,
+    )
     const { blocks, bsize } = statfsSync(this.#folder.path)
     this.#seenLogBytes = this.#logBytes
     await launch(this.#folder.path, serverOf(self), {
@@ -108,37 +117,49 @@ export class PeerServer {
     })
   }
 
-  /** Renews the certificate each day, and bounds the log. The server reloads the files by itself. */
-  maintain(wallMs: number): void {
-    if (Math.abs(wallMs - this.#certifiedAtMs) >= DAY_MS) this.#certify(wallMs)
+  /** Renews the certificate each day, and bounds the log. */
+  async maintain(wallMs: number): Promise<void> {
+    await this.certificate.renew(wallMs)
     if (this.#logBytes <= MAX_LOG_BYTES) return
     copyFileSync(this.log, `${this.log}.old`)
     truncateSync(this.log)
   }
 
-  /** Keeps the server in touch with the other servers. Call it about every second. */
+  /** Asks the server for its mode, and keeps it in touch with the other servers. Call it about every second. */
   async keepInTouch(): Promise<void> {
     const { peers, self } = this.#options
+    const { checks } = this
     const own = { host: loopbackOf(self), port: portOf(self, 'client') }
-    void lookUpPeers(peers)
+    const mode = modeIn(await askServer(nodePlatform, own, 'srvr').catch(() => ''))
+    if (mode === undefined) checks.onSilence()
+    else checks.onAnswer(mode)
     // A server that does not answer could not take new connections either.
-    const answer = await askServer(nodePlatform, own, 'srvr').catch(() => '')
-    if (this.#renewal.isDue(answer.includes('not currently serving'), nodeClock.nowMs()))
-      void renewElectionLinks(tlsNetwork(this.#tls), peers, self)
-    writeAddresses(this.#folder, peers)
+    if (this.#renewal.isDue(mode === 'looking', nodeClock.nowMs()))
+      void renewElectionLinks(this.certificate.network, peers, self)
+  }
+
+  updateAddresses(): Promise<void> {
+    void lookUpPeers(this.#options.peers)
+    return writeAddresses(this.#folder, this.#options.peers)
+  }
+
+  /** Makes the server reload its files if no other server could finish a handshake with it. */
+  async testHandshake(): Promise<void> {
+    const { self } = this.#options
+    const { checks, certificate } = this
+    if (!checks.isHandshakeDue) return
+    // A closed port is no fault of the files, and the other hubs report it.
+    const { failure } = await testElectionPort(certificate.network, await electionEndpointOf(self, self))
+    if (checks.onHandshake(failure)) await certificate.install(nodeClock.wallMs())
   }
 
   /** Also ends the server that a killed hub has left behind. */
   async kill(): Promise<void> {
     await killProcess(this.#folder.path, findProcess(this.#folder.path))
   }
+}
 
-  #certify(wallMs: number): void {
-    const { peers, self, secrets } = this.#options
-    const { own, trusted } = quorumCredentials(secrets, namesOf(peers), self.host, wallMs)
-    this.#folder.write('quorum-ca.pem', trusted)
-    this.#folder.write('quorum.pem', own)
-    this.#tls = { cert: own, key: own, ca: trusted, verifyHostname: false }
-    this.#certifiedAtMs = wallMs
-  }
+function modeIn(answer: string): ServerMode | undefined {
+  if (answer === '') return undefined
+  return (/^Mode: (leader|follower)$/m.exec(answer)?.[1] as ServerMode | undefined) ?? 'looking'
 }

@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto'
+import type { HubProblem } from '@conclave/cluster'
 import {
   acceptFormat,
   codeOf,
@@ -8,6 +9,7 @@ import {
   nodeClock,
   nodePlatform,
   parseJson,
+  type Connection,
   type Listener,
   type Network,
   type NewerFormatError,
@@ -19,6 +21,13 @@ import { listenHostOf, namesOf, portOf, SECRET_VARIABLE, type Peer } from './pee
 const ANSWER_MS = 2_000
 /** docs/reference/rules/formats.md lists the versions. Hubs of 0.5.0 neither send nor read this one. */
 const TALK_FORMAT = 1
+/** The most that a hub tells of the cause and of the remedy of its end. */
+const MAX_FAILURE_CHARS = 1_000
+const MAX_MESSAGE_BYTES = 16 * 1024
+const UNRESOLVED: ReadonlySet<string | undefined> = new Set(['ENOTFOUND', 'EAI_AGAIN', 'EAI_FAIL'])
+
+/** Why a hub has ended. */
+export type Failure = Pick<HubProblem, 'cause' | 'remedy'>
 
 export interface PeerReport extends PeerState {
   readonly memoryBytes: number
@@ -37,7 +46,7 @@ interface Extras {
 }
 
 export type PeerAnswer = { readonly seen: Seen } & Pick<Extras, 'obstacle'> &
-  Pick<PeerFacts, 'report' | 'aheadMs' | 'reaches'>
+  Pick<PeerFacts, 'report' | 'aheadMs' | 'reaches' | 'isUnresolved' | 'lastFailure'>
 
 /** Tells the state of this hub to every client with the secret, and asks the other hubs for theirs. */
 export class PeerTalk {
@@ -51,6 +60,8 @@ export class PeerTalk {
   readonly #peers: readonly Peer[]
   readonly #instance = randomUUID()
   readonly #reached: Record<string, string | null> = {}
+  /** By the name of each peer that has not finished a start since its failure. */
+  readonly #failures = new Map<string, Failure>()
 
   constructor(peers: readonly Peer[], self: Peer, secrets: readonly string[]) {
     this.#network = nodePlatform.keyedNetwork(new KeyRing(secrets.map(secret => Buffer.from(secret))))
@@ -62,7 +73,7 @@ export class PeerTalk {
   listen(report: () => PeerReport): Promise<Listener> {
     const { self } = this
     return this.#network.listen({ host: listenHostOf(self), port: portOf(self, 'state') }, connection => {
-      connection.start({ onData() {}, onClose() {} })
+      this.#hearFailure(connection)
       const extras: Extras = {
         instance: this.#instance,
         wallMs: nodeClock.wallMs(),
@@ -85,11 +96,14 @@ export class PeerTalk {
     if (!isRecord(answer)) this.#reached[peer.name] = null
     else if (instance === undefined) delete this.#reached[peer.name]
     else this.#reached[peer.name] = instance
+    if (health !== undefined && health.state !== 'starting') this.#failures.delete(peer.name)
     const other = reached?.[this.self.name]
     return {
       seen,
       report: health,
       obstacle,
+      isUnresolved: UNRESOLVED.has(codeOf(error)),
+      lastFailure: this.#failures.get(peer.name),
       // The peer has read its clock at some moment of this request.
       aheadMs: wallMs && wallMs - Math.min(Math.max(wallMs, askedAtMs), nodeClock.wallMs()),
       reaches:
@@ -103,6 +117,28 @@ export class PeerTalk {
     }
   }
 
+  /** Tells the other hubs why this hub ends. Hubs up to 0.9.0 ignore the message. */
+  async tell({ cause, remedy }: Failure): Promise<void> {
+    const message = { self: this.self.name, cause: oneLine(cause), remedy: oneLine(remedy) }
+    await Promise.all(this.others.map(peer => this.#read(peer, JSON.stringify(message))))
+  }
+
+  #hearFailure(connection: Connection): void {
+    let bytes = Buffer.alloc(0)
+    connection.start({
+      onData: more => {
+        bytes = Buffer.concat([bytes, more])
+        if (bytes.length > MAX_MESSAGE_BYTES) return connection.destroy()
+        const message = parseJson(bytes)
+        const { self, cause, remedy } = isRecord(message) ? message : {}
+        const peer = this.others.find(({ name }) => name === self)
+        if (peer !== undefined && typeof cause === 'string' && typeof remedy === 'string')
+          this.#failures.set(peer.name, { cause, remedy })
+      },
+      onClose() {},
+    })
+  }
+
   /** Whether another hub answers at the address of this hub, and has its name. */
   async hasTwin(): Promise<boolean> {
     const { answer } = await this.#read(this.self)
@@ -113,6 +149,13 @@ export class PeerTalk {
     const { id, name } = peer
     const mismatch = (problem: string): Seen => ({ id, name, problem, isMismatch: true })
     if (/PSK|BAD_RECORD_MAC/.test(codeOf(error) ?? '')) return mismatch(`has another ${SECRET_VARIABLE}`)
+    if (UNRESOLVED.has(codeOf(error)))
+      return {
+        id,
+        name,
+        problem: `cannot be found, because the name ${peer.host} does not resolve`,
+        isMismatch: false,
+      }
     if (!isRecord(answer)) {
       const cause = error === undefined ? '' : ` (${codeOf(error) ?? messageOf(error)})`
       return {
@@ -136,12 +179,18 @@ export class PeerTalk {
     return { id, name, data, isSeed, hasBackup, mayFound: answer['mayFound'] !== false }
   }
 
-  #read(peer: Peer): Promise<{ readonly answer: unknown; readonly error: Error | undefined }> {
+  #read(
+    peer: Peer,
+    message?: string,
+  ): Promise<{ readonly answer: unknown; readonly error: Error | undefined }> {
     return new Promise(resolve => {
       const connection = this.#network.connect({ host: peer.host, port: portOf(peer, 'state') })
       const timer = nodeClock.setTimer(ANSWER_MS, () => connection.destroy())
       const chunks: Buffer[] = []
       connection.start({
+        onConnect() {
+          if (message !== undefined) connection.write(Buffer.from(message))
+        },
         onData: bytes => void chunks.push(bytes),
         onClose(error) {
           timer.cancel()
@@ -150,4 +199,8 @@ export class PeerTalk {
       })
     })
   }
+}
+
+function oneLine(text: string): string {
+  return text.replace(/\p{Cc}+/gu, ' ').slice(0, MAX_FAILURE_CHARS)
 }

@@ -1,16 +1,25 @@
-import { codeOf, nodeClock, nodeNetwork, sleep, type Endpoint } from '@conclave/core'
-import type { HealthReport, HubPeers, PeerFacts } from '../health/facts.ts'
+import { nodeClock, sleep, type Network } from '@conclave/core'
+import type { HealthReport, HubPeers, PeerFacts, ServerFacts } from '../health/facts.ts'
+import { electionEndpointOf } from './election-links.ts'
 import type { Seen } from './founding.ts'
 import { nodeIdOf, portOf, type Peer } from './peer-list.ts'
 import type { PeerTalk } from './peer-talk.ts'
+import { knock, testElectionPort, type KnockResult } from './port-tests.ts'
 
 const ROUND_MS = 1_000
-const CONNECT_MS = 2_000
 /**
  * The pauses between two knocks at a peer's ports. Knocks are rare while the ports are open and there is a
  * quorum, because the server logs each as an error.
  */
 const KNOCK_EVERY_MS = { open: 60_000, closed: 2_000 }
+
+/** The hub's own server, as the watch needs it. */
+export interface OwnServer {
+  /** Absent while the server does not run. */
+  readonly facts: () => ServerFacts | undefined
+  /** Connects with the server's certificate. */
+  readonly network: Network
+}
 
 /** Keeps the latest facts about the other hubs, for the health of this hub. */
 export class PeerWatch implements HubPeers {
@@ -21,16 +30,27 @@ export class PeerWatch implements HubPeers {
   readonly #ports = new Map<Peer, Pick<PeerFacts, 'closedPorts' | 'quorumPort'>>()
   /** When each peer had its last knock, if that knock found nothing wrong. */
   readonly #openAtMs = new Map<Peer, number>()
-  readonly #hasServer: () => boolean
+  /** The last handshake with the server of each peer that has answered ever since. */
+  readonly #handshakes = new Map<Peer, { readonly atMs: number; readonly failure: string | undefined }>()
+  readonly #own: OwnServer
 
-  constructor(talk: PeerTalk, hasServer: () => boolean) {
+  constructor(talk: PeerTalk, own: OwnServer) {
     this.self = talk.self.name
     this.#talk = talk
-    this.#hasServer = hasServer
+    this.#own = own
   }
 
   get others(): readonly PeerFacts[] {
-    return [...this.#facts].map(([peer, facts]) => ({ ...facts, ...this.#ports.get(peer) }))
+    return [...this.#facts].map(([peer, facts]) => ({
+      ...facts,
+      ...this.#ports.get(peer),
+      isUntested: !this.#handshakes.has(peer),
+      handshakeFailure: this.#handshakes.get(peer)?.failure,
+    }))
+  }
+
+  get server(): ServerFacts | undefined {
+    return this.#own.facts()
   }
 
   set report(report: HealthReport) {
@@ -61,6 +81,7 @@ export class PeerWatch implements HubPeers {
     const { seen, ...facts } = await this.#talk.ask(peer)
     const failure = seen.problem && (seen.refusal?.message ?? `the hub ${peer.name} ${seen.problem}`)
     const isMismatch = seen.problem !== undefined && seen.isMismatch
+    if (failure !== undefined) this.#handshakes.delete(peer)
     this.#facts.set(peer, { name: peer.name, nodeId: nodeIdOf(peer), failure, isMismatch, ...facts })
     return seen
   }
@@ -79,14 +100,14 @@ export class PeerWatch implements HubPeers {
     if (facts === undefined || facts.failure !== undefined) return ROUND_MS
     const lacksQuorum = this.#talk.health?.problems.some(({ check }) => check === 'quorum') === true
     const dueAtMs = (this.#openAtMs.get(peer) ?? -Infinity) + KNOCK_EVERY_MS.open
-    if (!lacksQuorum && nodeClock.nowMs() < dueAtMs) return ROUND_MS
+    if (!lacksQuorum && nodeClock.nowMs() < dueAtMs && !this.#isHandshakeDue(peer)) return ROUND_MS
     const [quorum, election] = [portOf(peer, 'quorum'), portOf(peer, 'election')]
     const ports = [quorum, election]
-    const answers = await Promise.all(ports.map(port => knock({ host: peer.host, port })))
+    const answers = await Promise.all([knock({ host: peer.host, port: quorum }), this.#tryElection(peer)])
     // The server of a serving hub listens on both ports, also as a follower (`hubZooCfg`). Any other hub may refuse without a firewall.
     const isServing = facts.report?.state === 'serving'
     const closed = ports.filter((_, i) => answers[i] === 'silent' || (answers[i] === 'refused' && isServing))
-    const doBothRun = this.#hasServer() && answers[1] === 'open'
+    const doBothRun = this.server !== undefined && answers[1] === 'open'
     // Linux limits the rate of ICMP errors, so a port that a firewall rejects is silent at times.
     const quorumPort = doBothRun ? { port: quorum, isOpen: answers[0] === 'open' } : undefined
     this.#ports.set(peer, { closedPorts: closed, quorumPort })
@@ -96,24 +117,23 @@ export class PeerWatch implements HubPeers {
     else this.#openAtMs.delete(peer)
     return KNOCK_EVERY_MS.closed
   }
-}
 
-export type KnockResult = 'open' | 'refused' | 'silent'
+  /** Only knocks between two handshakes, because a handshake delays the server's election. */
+  async #tryElection(peer: Peer): Promise<KnockResult> {
+    const endpoint = await electionEndpointOf(peer, this.#talk.self).catch(() => undefined)
+    if (endpoint === undefined) return 'silent'
+    const wasClosed = this.#ports.get(peer)?.closedPorts?.includes(endpoint.port) === true
+    if (wasClosed || !this.#isHandshakeDue(peer)) return knock(endpoint)
+    const { port, failure } = await testElectionPort(this.#own.network, endpoint)
+    if (port === 'open') this.#handshakes.set(peer, { atMs: nodeClock.nowMs(), failure })
+    else this.#handshakes.delete(peer)
+    return port
+  }
 
-export function knock(endpoint: Endpoint): Promise<KnockResult> {
-  return new Promise(resolve => {
-    const connection = nodeNetwork.connect(endpoint)
-    const timer = nodeClock.setTimer(CONNECT_MS, () => connection.destroy())
-    connection.start({
-      onConnect() {
-        resolve('open')
-        connection.end()
-      },
-      onData() {},
-      onClose(error) {
-        timer.cancel()
-        resolve(codeOf(error) === 'ECONNREFUSED' ? 'refused' : 'silent')
-      },
-    })
-  })
+  #isHandshakeDue(peer: Peer): boolean {
+    const last = this.#handshakes.get(peer)
+    return (
+      last === undefined || last.failure !== undefined || nodeClock.nowMs() >= last.atMs + KNOCK_EVERY_MS.open
+    )
+  }
 }

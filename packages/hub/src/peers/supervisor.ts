@@ -1,5 +1,5 @@
 // One of three hubs runs its Apache ZooKeeper. Before each start of that server (`peer-server.ts`), it asks its peers (`peer-talk.ts`), and
-// `founding.ts` decides whether the server may start, and whether it may vote.
+// `founding.ts` decides whether the server may start, and whether it may vote. `stand-aside-machine.ts` decides when a sick server stops.
 
 import type { OpenS3 } from '@conclave/cluster'
 import {
@@ -7,13 +7,14 @@ import {
   ConclaveError,
   messageOf,
   nodeClock,
+  orAborted,
   sleep,
   UsageError,
   type Listener,
   type Logger,
 } from '@conclave/core'
 import type { HubEnsemble, HubLimits, ServerSupervisor } from '../ensemble/hub-ensemble.ts'
-import { ClockVoteMachine } from './clock-vote-machine.ts'
+import { withFailure } from './failed-start.ts'
 import { nextStep, type Seen, type Step } from './founding.ts'
 import { planMemory } from './memory-plan.ts'
 import { PeerFolder } from './peer-folder.ts'
@@ -21,6 +22,7 @@ import { listenHostOf, loopbackOf, namesOf, nodeIdOf, portOf } from './peer-list
 import { PeerServer, type PeerServerOptions } from './peer-server.ts'
 import { PeerTalk, type PeerReport } from './peer-talk.ts'
 import { PeerWatch } from './peer-watch.ts'
+import { StandAsideMachine, type Ailment } from './stand-aside-machine.ts'
 import { StoreMark } from './store-mark.ts'
 
 const TICK_MS = 250
@@ -32,8 +34,13 @@ const RESTART_MS = 600
 /** A server that ends so often without having served will not start. */
 const MAX_FAILED_STARTS = 3
 const FULL_DISK: ReadonlySet<string | undefined> = new Set(['ENOSPC', 'EDQUOT'])
-const WRONG_CLOCK =
-  'this hub runs no server, because its clock is more than a minute from the clocks of both other hubs: correct the clock'
+const STOPS: Readonly<Record<Ailment | 'frozen', string>> = {
+  clock:
+    'this hub runs no server, because its clock is more than a minute from the clocks of both other hubs: correct the clock',
+  disk: 'this hub stops its server until another server leads, because its disk is slow',
+  handshake: 'this hub restarts its server, which still fails TLS handshakes after reloading its certificate',
+  frozen: 'this hub restarts its server, which has not answered for 30 s',
+}
 
 export interface SupervisorOptions extends PeerServerOptions {
   /** The caller has the lock of this folder. */
@@ -65,7 +72,7 @@ export async function superviseServer(options: SupervisorOptions): Promise<HubEn
     },
     supervisor,
     peers: supervisor.peers,
-    certificates: { quorum: supervisor.server.certificate },
+    certificates: { quorum: supervisor.server.certificate.path },
   }
 }
 
@@ -80,7 +87,7 @@ class Supervisor implements ServerSupervisor {
   readonly #folder: PeerFolder
   readonly #talk: PeerTalk
   readonly #mark: StoreMark | undefined
-  readonly #clockVote = new ClockVoteMachine()
+  readonly #standAside = new StandAsideMachine()
   readonly #closing = new AbortController()
   #listener: Listener | undefined
   #failedStarts = 0
@@ -95,9 +102,12 @@ class Supervisor implements ServerSupervisor {
     this.#member = `${self.name} of ${namesOf(peers)}`
     this.#folder = new PeerFolder(dataDir)
     this.#talk = new PeerTalk(peers, self, secrets)
-    this.peers = new PeerWatch(this.#talk, () => !this.isDown)
     this.#mark = store ? new StoreMark(store, cluster, openS3) : undefined
     this.server = new PeerServer(this.#folder, options)
+    this.peers = new PeerWatch(this.#talk, {
+      facts: () => (this.isDown ? undefined : this.server.checks.facts),
+      network: this.server.certificate.network,
+    })
     this.limits = planMemory(memoryBytes)
   }
 
@@ -161,14 +171,17 @@ class Supervisor implements ServerSupervisor {
       const end = await this.#watch(step === 'join')
       this.isDown = true
       await server.kill()
-      if (end === 'stuck' || end === 'wrongClock') continue
+      if (end === 'stopped') continue
       // Java ends without a word if the disk is full, and the room may be back already.
       const reason = server.lastError ?? 'its log names no error; the disk may have been full'
-      const isDiskAtFault = end === 'failedWrite' || (await this.#folder.whyUnwritable()) !== undefined
-      if (!isDiskAtFault && ++this.#failedStarts > MAX_FAILED_STARTS)
-        throw new ConclaveError(`the hub's ZooKeeper does not start: ${reason}; ${this.#startAdvice}`, {
-          code: 'ENSEMBLE_START',
+      const isDiskAtFault = end === 'failedWrite' || (await this.#whyUnwritable()) !== undefined
+      if (!isDiskAtFault && ++this.#failedStarts > MAX_FAILED_STARTS) {
+        const [cause, remedy] = [`the hub's ZooKeeper does not start: ${reason}`, this.#startAdvice]
+        throw withFailure(new ConclaveError(`${cause}; ${remedy}`, { code: 'ENSEMBLE_START' }), {
+          cause,
+          remedy,
         })
+      }
       this.#options.logger.log('error', "the hub's ZooKeeper has ended, and starts again", {
         lastError: reason,
         log: server.log,
@@ -183,8 +196,13 @@ class Supervisor implements ServerSupervisor {
       : `see ${this.server.log}. If its files are damaged and both other hubs serve, start this hub with an empty folder`
   }
 
+  /** A disk that hangs must not keep the hub from closing. */
+  #whyUnwritable(): Promise<string | undefined> {
+    return orAborted(this.#folder.whyUnwritable(), this.#closing.signal)
+  }
+
   async #awaitDisk(): Promise<void> {
-    for (let cause; (cause = await this.#folder.whyUnwritable()) !== undefined;) {
+    for (let cause; (cause = await this.#whyUnwritable()) !== undefined;) {
       this.#say(
         `this hub waits, because the disk of ${this.#options.dataDir} takes no writes (${cause}): free some space`,
       )
@@ -196,7 +214,7 @@ class Supervisor implements ServerSupervisor {
   async #startServer(): Promise<Step['type']> {
     this.#folder.removeEmptyFiles()
     const step = await this.#awaitStep()
-    this.#folder.create(this.#member)
+    await this.#folder.create(this.#member)
     if (step === 'found' || step === 'adopt') await this.#folder.setSeed(true)
     if (step === 'adopt') await this.#folder.adopt(this.#options.singleEpoch)
     else if (step !== 'start') this.#folder.prepareEmpty(step !== 'join')
@@ -231,32 +249,48 @@ class Supervisor implements ServerSupervisor {
   }
 
   /** Resolves when the server has ended or must end. An empty server is stuck if it can no longer join. */
-  async #watch(isJoining: boolean): Promise<'ended' | 'stuck' | 'failedWrite' | 'wrongClock'> {
-    let [isStuck, askedAtMs, touchedAtMs] = [false, nodeClock.nowMs(), nodeClock.nowMs()]
-    const onFailure = (error: unknown): void =>
-      this.#say(`the files of the hub's ZooKeeper cannot be renewed: ${messageOf(error)}`)
+  async #watch(isJoining: boolean): Promise<'ended' | 'stopped' | 'failedWrite'> {
+    const { server } = this
+    let isStuck = false
     // A newer peer does not end a running server, because the first upgraded hub would then end both others.
     const look = async (): Promise<void> => {
       const others = await this.#ask()
       isStuck = isJoining && !['join', 'start'].includes(this.#decide(others).type)
       // The purge comes first, because a full disk fails all other upkeep.
       await this.#folder.purgeLogs()
-      this.server.maintain(nodeClock.wallMs())
+      await server.maintain(nodeClock.wallMs())
     }
-    while (this.server.isRunning && !isStuck) {
+    const chores = [
+      this.#chore(TOUCH_EVERY_MS, () => server.keepInTouch()),
+      this.#chore(TOUCH_EVERY_MS, () => server.updateAddresses()),
+      this.#chore(TOUCH_EVERY_MS, () => server.testHandshake()),
+      this.#chore(ASK_EVERY_MS, look),
+    ]
+    while (server.isRunning && !isStuck) {
       await sleep(nodeClock, TICK_MS, this.#closing.signal)
       if (this.#refusal !== undefined) throw this.#refusal
-      if (this.server.hasFailedToWrite()) return 'failedWrite'
-      if (this.#mustStayOut()) return 'wrongClock'
-      if (nodeClock.nowMs() >= touchedAtMs + TOUCH_EVERY_MS) {
-        touchedAtMs = nodeClock.nowMs()
-        this.server.keepInTouch().catch(onFailure)
-      }
-      if (nodeClock.nowMs() < askedAtMs + ASK_EVERY_MS) continue
-      askedAtMs = nodeClock.nowMs()
-      look().catch(onFailure)
+      if (server.hasFailedToWrite()) return 'failedWrite'
+      // A server that loads from a slow disk uses little CPU time.
+      server.checks.onTick(TICK_MS, this.#hasSlowDisk ? undefined : server.cpuMs)
+      if (this.#mustStayOut()) return 'stopped'
+      for (const runIfDue of chores) runIfDue()
     }
-    return this.server.isRunning ? 'stuck' : 'ended'
+    return server.isRunning ? 'stopped' : 'ended'
+  }
+
+  /** A chore never overlaps itself, so a disk that hangs collects no waiting writes, and delays no other chore. */
+  #chore(intervalMs: number, run: () => Promise<void>): () => void {
+    let dueAtMs = nodeClock.nowMs() + intervalMs
+    return () => {
+      const startMs = nodeClock.nowMs()
+      if (startMs < dueAtMs) return
+      dueAtMs = Infinity
+      void run()
+        .catch((error: unknown) =>
+          this.#say(`the files of the hub's ZooKeeper cannot be renewed: ${messageOf(error)}`),
+        )
+        .finally(() => (dueAtMs = startMs + intervalMs))
+    }
   }
 
   /** Each server holds all znodes, so the smallest hub sets the limits. */
@@ -267,9 +301,19 @@ class Supervisor implements ServerSupervisor {
   }
 
   #mustStayOut(): boolean {
-    const isOut = this.#clockVote.step(this.peers.others, !this.isDown, nodeClock.nowMs())
-    if (isOut) this.#say(WRONG_CLOCK)
-    return isOut
+    const { mode, needsRestart, isFrozen } = this.server.checks
+    const ailment = this.#hasSlowDisk ? 'disk' : needsRestart ? 'handshake' : undefined
+    const own = { isRunning: !this.isDown, mode, ailment } as const
+    // A frozen server serves nobody, so its restart needs no healthy peers.
+    const reason =
+      own.isRunning && isFrozen ? 'frozen' : this.#standAside.step(own, this.peers.others, nodeClock.nowMs())
+    if (reason !== undefined) this.#say(STOPS[reason])
+    return reason !== undefined
+  }
+
+  /** This is what the peers hear, too. */
+  get #hasSlowDisk(): boolean {
+    return this.#talk.health?.hasSlowDisk === true
   }
 
   #decide(others: readonly Seen[]): Step {

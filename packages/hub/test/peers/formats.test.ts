@@ -20,7 +20,7 @@ function markIn(store: string, content: string) {
 
 test("hub's folder - names its version, and has version 1 without one", async () => {
   await using data = temporaryFolder()
-  new PeerFolder(data.path).create('a of a,b,c')
+  await new PeerFolder(data.path).create('a of a,b,c')
   const file = join(data.path, 'hub-server', 'format.json')
   expect(readFileSync(file, 'utf8')).toBe('{"format":1}')
   rmSync(file)

@@ -23,7 +23,7 @@ test.each([
   mkdirSync(join(path, 'version-2'))
   writeFileSync(join(path, 'version-2/log.300000001'), 'writes')
   const folder = new PeerFolder(path)
-  folder.create('a of a,b,c')
+  await folder.create('a of a,b,c')
   if (adopts) await folder.adopt(3)
   if (accepted !== undefined) writeFileSync(join(folder.path, 'data/version-2/acceptedEpoch'), accepted)
   if (hasQuorum) await folder.finishFounding()

@@ -1,16 +1,14 @@
 import { randomBytes, X509Certificate } from 'node:crypto'
 import { mkdirSync, readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
-import { join } from 'node:path'
 import { temporaryFolder } from '@conclave/testing'
 import { expect, test } from 'vitest'
 import { certificatesIn, isIssuedBy } from '../../../launcher/src/ensemble/tls/authority.ts'
-import { DAY_MS } from '../../../launcher/src/ensemble/tls/certificates.ts'
 import { memoryWarning, planMemory } from '../../src/peers/memory-plan.ts'
 import { PeerFolder } from '../../src/peers/peer-folder.ts'
 import { findSelf, namesOf, parsePeers } from '../../src/peers/peer-list.ts'
 import { parseSecrets, quorumCredentials } from '../../src/peers/peer-secret.ts'
-import { PeerServer } from '../../src/peers/peer-server.ts'
+import { ServerCertificate } from '../../src/peers/server-certificate.ts'
 
 const MIB = 2 ** 20
 const [OLD, NEW] = [randomBytes(24).toString('base64'), randomBytes(32).toString('hex')]
@@ -61,21 +59,28 @@ test('secret - servers trust each other if they share a secret and their peers',
   expect([trusts([NEW], [OLD]), trusts([NEW], [NEW], 'a,b,d')]).toEqual([false, false])
 })
 
-test('secret - the certificate is renewed each day', async () => {
+test('secret - each hub renews its certificate once a day, at its own hour, and keeps its key', async () => {
   await using data = temporaryFolder()
   const [folder, peers] = [new PeerFolder(data.path), parsePeers('a,b,c', 7000)]
   mkdirSync(folder.path)
-  const server = new PeerServer(folder, {
-    peers,
-    self: peers[0]!,
-    secrets: [NEW],
-    installation: { java: '', classPath: '' },
-  })
-  const ends = [0, DAY_MS - 1, DAY_MS].map(laterMs => {
-    server.maintain(Date.UTC(2030, 0, 1) + laterMs)
-    return new X509Certificate(readFileSync(join(folder.path, 'quorum.pem'))).validTo.slice(0, 6)
-  })
-  expect(ends).toEqual(['Apr  1', 'Apr  1', 'Apr  2'])
+  const hours: number[][] = []
+  for (const self of peers) {
+    const certificate = new ServerCertificate(folder, { peers, self, secrets: [NEW] })
+    const read = () => new X509Certificate(readFileSync(certificate.path))
+    await certificate.install(Date.UTC(2030, 0, 1, 1))
+    hours.push([])
+    for (let hour = 4; hour <= 48; hour += 4) {
+      const before = read()
+      await certificate.renew(Date.UTC(2030, 0, 1, hour, 0, 1))
+      if (read().serialNumber !== before.serialNumber) hours.at(-1)!.push(hour)
+      expect(read().publicKey.equals(before.publicKey)).toBe(true)
+    }
+  }
+  expect(hours).toEqual([
+    [24, 48],
+    [8, 32],
+    [16, 40],
+  ])
 })
 
 test('memory - a plan that does not fit the machine gives a warning', () => {

@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process'
-import { readOrEmpty, type Stat } from './process-list.ts'
+import { readOrEmpty, readStat, type Stat } from './process-list.ts'
 
 /** What some processes use together. */
 export interface ProcessUsage {
@@ -20,6 +20,12 @@ export function usageOfProcesses(processes: readonly Stat[]): ProcessUsage {
     cpuMs += TICK_MS * cpuTicks
   }
   return { memoryBytes, cpuMs }
+}
+
+/** The CPU time of a process since its start, or `undefined` if the system does not tell. @internal */
+export function cpuMsOf(pid: number): number | undefined {
+  const stat = readStat(String(pid))
+  return stat && TICK_MS * stat.cpuTicks
 }
 
 /** For systems without `/proc`. The result is empty if `ps` fails. */

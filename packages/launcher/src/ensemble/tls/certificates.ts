@@ -88,10 +88,15 @@ function authorityExtensions(depth: number): readonly X509.Extension[] {
   ]
 }
 
-/** Makes a key and its certificate. Returns them with the intermediate authorities as one PEM file. @internal */
-export function issue({ key, chain }: Authority, holder: Holder, period: Period): string {
+/** Certifies a key, by default a new one. Returns both with the intermediate authorities as one PEM file. @internal */
+export function issue(
+  { key, chain }: Authority,
+  holder: Holder,
+  period: Period,
+  privateKey: KeyObject = newKeys().privateKey,
+): string {
   const x509 = asn1()
-  const { publicKey, privateKey } = newKeys()
+  const publicKey = createPublicKey(privateKey)
   const issuer = x509.AsnConvert.parse(chain[0].raw, x509.Certificate).tbsCertificate
   const extensions = [
     extension(x509.id_ce_basicConstraints, new x509.BasicConstraints(), true),

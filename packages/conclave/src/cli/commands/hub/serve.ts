@@ -10,9 +10,11 @@ import {
   startHub,
   undoFailedMigration,
   untilMigratable,
+  tellFailure,
   withPeers,
   type Hub,
   type HubOptions,
+  type Peering,
 } from '@conclave/hub'
 import { PeerFolder, SECRET_VARIABLE } from '@conclave/hub/peers'
 import {
@@ -51,8 +53,21 @@ export async function serveHub(values: HubValues, command: Command, signal: Abor
   const { peers, self, memory } = values
   if (!peers) return runHub(withDashboard(options, values), signal)
 
-  const secret = process.env[SECRET_VARIABLE]
-  const peering = await resolvePeering(options, { peers, secret, self, memoryBytes: memory, openS3 })
+  const given = { peers, secret: process.env[SECRET_VARIABLE], self, memoryBytes: memory, openS3 }
+  try {
+    await runPeer(options, await resolvePeering(options, given), values, signal)
+  } catch (error) {
+    await tellFailure(given, options.port, error)
+    throw error
+  }
+}
+
+async function runPeer(
+  options: Placed,
+  peering: Peering,
+  values: HubValues,
+  signal: AbortSignal,
+): Promise<void> {
   const folder = new PeerFolder(options.dataDir)
   if (folder.data === 'single' && folder.hasPermission) {
     const alone = withDashboard({ ...options, ...peering.listen }, values)
