@@ -18,13 +18,17 @@ const ofTier = readSources().filter(
 const files = shard === undefined ? ofTier : filesOfShard(ofTier, Number(shard))
 
 /** These files run three Java servers and about 20 busy processes, which would starve any other file. */
-const ALONE = ['test/cluster/node/faults/faults.test.ts', 'test/hub/machine-events.test.ts']
+const ALONE = [
+  'test/cluster/node/faults/faults.test.ts',
+  'test/hub/machine-events.test.ts',
+  'test/hub/sick-machines/',
+]
 
 /** A file that replaces a module cannot share its process, and needs Vite. The tests in `test` need Linux. */
 function projectOf({ path, text }: { path: string; text: string }): string | undefined {
   if (path.startsWith('packages/')) return text.includes('/virtual-modules.ts') ? 'system' : 'unit'
   if (process.platform !== 'linux' && tier !== undefined) return undefined
-  return ALONE.includes(path) ? 'alone' : 'system'
+  return ALONE.some(start => path.startsWith(start)) ? 'alone' : 'system'
 }
 
 function settingsOf(name: string) {

@@ -38,6 +38,12 @@ const routes: Record<string, (id: string) => Promise<string>> = {
   asOwner: id => shards.asOwner(id, ({ fencingToken }) => write(id).then(() => `${id} ${fencingToken}`)),
   writes: async () => (await cluster.zk.getChildren('/writes')).children.join(),
   add: id => queue.add('shout', inputOf(id), { id }).then(() => id),
+  note: id => queue.add('shout', id, { id }).then(() => id),
+  async lostNotes(list) {
+    const ids = list.split(',')
+    const results = await Promise.all(ids.map(id => queue.task(id).result()))
+    return ids.filter((id, at) => results[at] !== id.toUpperCase()).join()
+  },
   hold: id => queue.add('shout', inputOf(id), { id, delayMs: 86_400_000 }).then(() => id),
   release: id => queue.task(id).runNow().then(String),
   check: async id => String((await queue.task(id).result()) === inputOf(id).toUpperCase()),

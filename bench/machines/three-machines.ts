@@ -20,20 +20,36 @@ const REDUNDANT = 'the cluster would survive the loss of one more machine'
 const inRoot = (path: string): string =>
   fileURLToPath(import.meta.url.replace(/bench\/(dist\/)?machines\/[^/]+$/, path))
 
-/** HAProxy tries another machine after a failed connection, and repeats no request. */
+const serverLines = (kind: string, flags: (host: number) => string): string =>
+  [...MACHINES, SPARE]
+    .map(host => `  server ${kind}-${host} ${addressOf(host)}:3000 ${flags(host)}`)
+    .join('\n')
+
+/**
+ * As in the guide, HAProxy prefers connected machines, tries another machine after a failed connection, and
+ * repeats no request.
+ */
 const haproxyConfig = (socket: string): string => `
-listen shop
+defaults
   mode http
-  bind ${socket}
-  balance roundrobin
-  option redispatch 1
-  option httpchk GET /host
   timeout connect 1s
   timeout check 5s
   timeout client 50s
   timeout server 50s
-  default-server check inter 1s on-marked-down shutdown-sessions
-${[...MACHINES, SPARE].map(host => `  server at-${host} ${addressOf(host)}:3000`).join('\n')}
+  default-server inter 500ms fall 1
+
+backend connected
+  option httpchk GET /connected
+${serverLines('at', () => 'check')}
+
+listen shop
+  bind ${socket}
+  balance roundrobin
+  option redispatch 1
+  option allbackups
+  option httpchk GET /host
+${serverLines('at', host => `track connected/at-${host}`)}
+${serverLines('offline', () => 'check backup on-marked-down shutdown-sessions')}
 `
 
 /**
@@ -43,7 +59,7 @@ ${[...MACHINES, SPARE].map(host => `  server at-${host} ${addressOf(host)}:3000`
 export class ThreeMachines implements AsyncDisposable {
   readonly hubs: TestProcess[] = []
   readonly agents: TestProcess[] = []
-  readonly #hosts = new Hosts(SPARE + 1)
+  readonly hosts = new Hosts(SPARE + 1)
   /** The host of each machine, and of `EDGE`. */
   readonly #hostOf = [...MACHINES, EDGE]
   readonly #folder = temporaryFolder()
@@ -51,11 +67,12 @@ export class ThreeMachines implements AsyncDisposable {
   readonly #env: Record<string, string>
   readonly #services: TestProcess[] = []
 
-  /** `replicas` is the count for each machine. */
-  constructor(replicas: number, env: Record<string, string> = {}) {
+  /** `replicas` is the count for each machine. Each variable of `files` names a file on the machine's own disk. */
+  constructor(replicas: number, env: Record<string, string> = {}, files: Record<string, string> = {}) {
     this.#replicas = replicas
     this.#env = { ...env, HOME: this.#folder.path }
-    this.#writeNames()
+    for (const [name, file] of Object.entries(files)) this.#env[name] = join(this.#folder.path, file)
+    this.writeNames()
   }
 
   /** Founds the cluster, and resolves when it is complete. */
@@ -76,7 +93,7 @@ export class ThreeMachines implements AsyncDisposable {
   }
 
   boot(machine: number, ...hubFlags: string[]): void {
-    this.#hosts.connect(this.#hostOf[machine]!)
+    this.hosts.connect(this.#hostOf[machine]!)
     this.startHub(machine, ...hubFlags)
     this.startAgent(machine)
   }
@@ -102,7 +119,7 @@ export class ThreeMachines implements AsyncDisposable {
   /** The machines close no connection. Their page cache survives, unlike in a real power failure. */
   async powerOff(...machines: readonly number[]): Promise<void> {
     const hosts = machines.map(machine => this.#hostOf[machine]!)
-    for (const host of hosts) this.#hosts.disconnect(host)
+    for (const host of hosts) this.hosts.disconnect(host)
     await this.#killAll(hosts)
   }
 
@@ -114,7 +131,7 @@ export class ThreeMachines implements AsyncDisposable {
   replace(machine: number): void {
     this.wipe(machine)
     this.#hostOf[machine] = SPARE
-    this.#writeNames()
+    this.writeNames()
   }
 
   /** Runs a command with the operator's URL to its end. */
@@ -168,8 +185,11 @@ export class ThreeMachines implements AsyncDisposable {
   }
 
   /** The resident memory of each process on a machine. */
-  memoryOf(machine: number): readonly { readonly command: string; readonly mib: number }[] {
-    return this.#hosts.processesOn(this.#hostOf[machine]!).map(pid => ({
+  memoryOf(
+    machine: number,
+  ): readonly { readonly pid: number; readonly command: string; readonly mib: number }[] {
+    return this.hosts.processesOn(this.#hostOf[machine]!).map(pid => ({
+      pid,
       command: readFileSync(`/proc/${pid}/cmdline`, 'utf8').replaceAll('\0', ' '),
       mib: Number(/VmRSS:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1] ?? 0) / 1024,
     }))
@@ -182,19 +202,20 @@ export class ThreeMachines implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#killAll(this.#hostOf)
     await Promise.all(this.#services.map(({ ended }) => ended))
-    this.#hosts[Symbol.dispose]()
+    this.hosts[Symbol.dispose]()
     await this.#folder.remove()
   }
 
   async #killAll(hosts: readonly number[]): Promise<void> {
-    const pids = (): number[] => hosts.flatMap(host => this.#hosts.processesOn(host))
+    const pids = (): number[] => hosts.flatMap(host => this.hosts.processesOn(host))
     // A process may end by itself after the listing.
     const killRest = (): boolean => pids().map(pid => process.kill(pid, 'SIGKILL')).length === 0
     await eventually(killRest, { ...PATIENCE, everyMs: 20 })
   }
 
-  #writeNames(): void {
-    const lines = NAMES.map((name, machine) => `${addressOf(this.#hostOf[machine]!)} ${name}\n`)
+  /** Writes the hosts file that all machines share. */
+  writeNames(machines = MACHINES): void {
+    const lines = machines.map(machine => `${addressOf(this.#hostOf[machine]!)} ${NAMES[machine]}\n`)
     writeFileSync(join(this.#folder.path, 'hosts'), `127.0.0.1 localhost\n${lines.join('')}`)
   }
 
@@ -214,7 +235,7 @@ export class ThreeMachines implements AsyncDisposable {
   #start(machine: number, command: readonly string[], name: string): TestProcess {
     const script = 'mount --bind "$HOME/hosts" /etc/hosts && mount --bind "$0" "$HOME" && cd && exec "$@"'
     const hostName = NAMES[machine] ?? 'edge'
-    return this.#hosts.startContained(
+    return this.hosts.startContained(
       this.#hostOf[machine]!,
       ['sh', '-c', script, this.diskOf(machine), ...command],
       { hostName, name: `${name} on ${hostName}`, env: this.#env },
