@@ -28,6 +28,8 @@ export class ValueHolder {
   readonly values: NodeValues
   /** Runs before the node handles a request. A test can cause a fault here, in the middle of an operation. */
   onRequest: (request: ValueRequest) => unknown = () => {}
+  /** While set, each request waits for this promise, as behind a slow disk. */
+  stall: (() => Promise<unknown>) | undefined
   isAlive = true
   readonly warnings: string[] = []
   readonly #source: ValueSource
@@ -35,12 +37,13 @@ export class ValueHolder {
   readonly #links = new Set<WorkerLink>()
   #listener: Listener | undefined
 
-  /** The first letter of the id names the host. */
+  /** The first letter of the id, after a hub's prefix, names the host. */
   constructor(nodeId: string, source: ReturnType<typeof sourceOf> & ValueSource) {
-    this.host = nodeId[0]!
+    const name = nodeId.replace('hub@', '')
+    this.host = name[0]!
     this.disk = source.zk.platform.disk as SimulatedDisk
     this.#source = source
-    this.#place = { nodeId, host: this.host, port: 1 + Number(nodeId.slice(1)) }
+    this.#place = { nodeId, host: this.host, port: 1 + Number(name.slice(1)) }
     this.values = new NodeValues({
       ...source,
       logger: { log: (level, message) => void (level === 'warn' && this.warnings.push(message)) },
@@ -67,7 +70,9 @@ export class ValueHolder {
             const handler = this.values.accept(send)
             const onMessage = (message: unknown, lines: readonly string[]): void => {
               this.onRequest(message as ValueRequest)
-              if (this.#listener !== undefined) handler.onMessage(message, lines)
+              const handle = () => this.#listener !== undefined && handler.onMessage(message, lines)
+              if (this.stall === undefined) handle()
+              else void this.stall().then(handle)
             }
             return { ...handler, tasks: [], onMessage }
           },

@@ -4,8 +4,10 @@ import type { ValueHolder } from './value-reference.ts'
 
 /** How long a node may take for one request, before another node is asked. */
 export const STALL_MS = 1_500
+/** A node that no other node can replace in a request counts as unreachable after this time. */
+const GIVE_UP_MS = 30_000
 /** For this long after a stall, a node is asked last. */
-export const AVOID_MS = 60_000
+const AVOID_MS = 60_000
 
 /** Remembers which of three hubs have stalled, so that a sick disk or network delays one transfer instead of each. */
 export class SlowNodes {
@@ -22,6 +24,10 @@ export class SlowNodes {
     const rankOf = ({ nodeId }: ValueHolder): number =>
       Number((this.#stalledAtMs.get(nodeId) ?? -Infinity) > sinceMs)
     return places.toSorted((a, b) => rankOf(a) - rankOf(b))
+  }
+
+  giveUpOn(place: ValueHolder): StallWatch {
+    return this.watch(place, link => link.abandon(), GIVE_UP_MS)
   }
 
   watch({ nodeId }: ValueHolder, onStall: StallWatch['onStall'], afterMs = STALL_MS): StallWatch {

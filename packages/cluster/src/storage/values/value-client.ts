@@ -320,16 +320,14 @@ export class ValueClient {
       const reply = await send(new Uint8Array())
       return reply.type === 'written' ? { hash: reply.hash, bytes: reply.bytes } : undefined
     }
-    return this.#visit(
-      place,
-      transfer,
-      hedge && this.#peerCopies?.slowNodes.watch(place, link => hedge.onStall(() => link.abandon())),
-    )
+    const slowNodes = this.#peerCopies?.slowNodes
+    const stall = hedge && slowNodes?.watch(place, link => hedge.onStall(() => link.abandon()))
+    return this.#visit(place, transfer, stall ?? slowNodes?.giveUpOn(place))
   }
 
   /** Returns which of these values a node has, by name. Returns `undefined` if the node is leaving or cannot be reached. */
   find(place: ValueHolder, names: readonly string[]): Promise<readonly string[] | undefined> {
-    return this.#visit(place, async link => {
+    const search = async (link: ValueLink): Promise<readonly string[] | undefined> => {
       const found: string[] = []
       for (let at = 0; at < names.length; at += NAMES_PER_REQUEST) {
         const { reply, lines } = await link.request({ type: 'find' }, names.slice(at, at + NAMES_PER_REQUEST))
@@ -337,12 +335,13 @@ export class ValueClient {
         found.push(...lines)
       }
       return found
-    })
+    }
+    return this.#visit(place, search, this.#peerCopies?.slowNodes.giveUpOn(place))
   }
 
   /** Returns the names of a node's values, or `undefined` if the node does not list them. */
   list(place: ValueHolder): Promise<readonly string[] | undefined> {
-    return this.#visit(place, listValues)
+    return this.#visit(place, listValues, this.#peerCopies?.slowNodes.giveUpOn(place))
   }
 
   /** Asks a node to hand over its values. Returns `undefined` if the node cannot be reached. */
