@@ -193,7 +193,7 @@ class Supervisor implements ServerSupervisor {
   get #startAdvice(): string {
     return this.#folder.canUndoAdoption
       ? 'no peer has copied the data, so this hub can still start without --peers'
-      : `see ${this.server.log}. If its files are damaged and both other hubs serve, start this hub with an empty folder`
+      : `see ${this.server.log}. If its files are damaged and both other hubs serve, start this hub with an empty folder: move ${this.#options.dataDir} away`
   }
 
   /** A disk that hangs must not keep the hub from closing. */
