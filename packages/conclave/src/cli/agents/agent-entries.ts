@@ -35,8 +35,8 @@ export interface AgentEntry {
   readonly isService?: boolean | undefined
 }
 
-export function agentsFolder(): string {
-  return join(userDataFolder(), '.agents')
+export function agentsFolder(env: NodeJS.ProcessEnv = process.env): string {
+  return join(userDataFolder(env), '.agents')
 }
 
 /** Returns a function that removes the entry. Throws if the folder is not writable. */
@@ -49,12 +49,12 @@ export function writeEntry(entry: AgentEntry): () => void {
 }
 
 /** Lists the entries of this host whose processes run, the oldest first, and removes those of dead processes. */
-export function readEntries(): readonly AgentEntry[] {
-  return attempt(() => readdirSync(agentsFolder()), [])
+export function readEntries(folder?: string): readonly AgentEntry[] {
+  return attempt(() => readdirSync((folder ??= agentsFolder())), [])
     .filter(name => name.endsWith(EXTENSION))
     .sort()
     .flatMap(name => {
-      const path = join(agentsFolder(), name)
+      const path = join(folder!, name)
       const entry = attempt(() => parseJson(readFileSync(path)), undefined)
       if (!isEntry(entry) || entry.host !== hostname()) return []
       if (isStillRunning(entry.process)) return [entry]

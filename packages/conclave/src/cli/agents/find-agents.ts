@@ -68,10 +68,11 @@ export async function findAgents(
   values: AgentValues,
   command: Command,
   needsFolderOrName: boolean,
+  among: readonly AgentEntry[] = readEntries(),
 ): Promise<readonly AgentEntry[]> {
   const { name } = values
   const cwd = process.cwd()
-  const entries = await verified(candidatesOf(readEntries(), values, command))
+  const entries = await verified(candidatesOf(among, values, command))
   const own = agentsOfFolder(entries, cwd, needsFolderOrName)
   if (own.length > 0 || (needsFolderOrName && name === undefined)) return own
   const found = connectionOf(values).connect === undefined ? matchAgents(entries, name, cwd) : entries

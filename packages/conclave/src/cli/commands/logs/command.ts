@@ -1,5 +1,5 @@
 import { Command, Option } from 'commander'
-import { describeEntry } from '../../agents/agent-entries.ts'
+import { describeEntry, readEntries, type AgentEntry } from '../../agents/agent-entries.ts'
 import { ask } from '../../agents/control-client.ts'
 import { describeNoMatch, findAgents, noAgent, type AgentValues } from '../../agents/find-agents.ts'
 import { addConnectionOptions } from '../../input/connection-options.ts'
@@ -7,6 +7,7 @@ import { clusterOption } from '../../input/options.ts'
 import { addProgramName } from '../../input/program-name.ts'
 import { wholeNumber } from '../../input/quantities.ts'
 import { interruptSignal } from '../../interrupt.ts'
+import { readUnitEntries } from '../../systemd/unit-agents.ts'
 import { say } from '../../terminal/output.ts'
 import { hasOnlySavedLogs, showSavedLogs, tellOfEarlierCrashes } from './saved.ts'
 
@@ -37,11 +38,18 @@ export function logsCommand(): Command {
     .action((_word: unknown, options: LogsValues, command: Command) => logs(options, command))
 }
 
+/** The user's own agents come before those of systemd's units. */
+async function findRunningAgents(options: LogsValues, command: Command): Promise<readonly AgentEntry[]> {
+  const find = async (entries: readonly AgentEntry[]): Promise<readonly AgentEntry[]> =>
+    hasOnlySavedLogs(options, command, entries) ? [] : findAgents(options, command, false, entries)
+  const own = await find(readEntries())
+  return own.length > 0 ? own : find(await readUnitEntries())
+}
+
 async function logs(options: LogsValues, command: Command): Promise<void> {
   const readerGone = new AbortController()
   const signal = AbortSignal.any([interruptSignal(), readerGone.signal])
-  const agents =
-    options.saved || hasOnlySavedLogs(options, command) ? [] : await findAgents(options, command, false)
+  const agents = options.saved ? [] : await findRunningAgents(options, command)
   if (agents.length === 0) {
     if (showSavedLogs(options, command)) return
     throw noAgent(

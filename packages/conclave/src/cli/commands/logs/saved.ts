@@ -2,7 +2,7 @@
 
 import { isStillRunning } from '@conclave/core'
 import type { Command } from 'commander'
-import { readEntries, type AgentEntry } from '../../agents/agent-entries.ts'
+import type { AgentEntry } from '../../agents/agent-entries.ts'
 import { candidatesOf, type AgentValues } from '../../agents/find-agents.ts'
 import { agentsOfFolder, matchAgents } from '../../agents/match-agents.ts'
 import { lastCrashAtMs, listSavedLogs, readSavedLog, savedFilesOf } from '../../agents/saved-logs.ts'
@@ -10,10 +10,14 @@ import { connectionOf } from '../../input/connection-options.ts'
 import { say } from '../../terminal/output.ts'
 
 /** Whether this folder's agent has gone. Its saved logs then matter more than the agent of another folder. */
-export function hasOnlySavedLogs(values: AgentValues, command: Command): boolean {
+export function hasOnlySavedLogs(
+  values: AgentValues,
+  command: Command,
+  running: readonly AgentEntry[],
+): boolean {
   const hasOwn = (entries: readonly AgentEntry[]): boolean =>
     agentsOfFolder(candidatesOf(entries, values, command), process.cwd(), false).length > 0
-  return !hasOwn(readEntries()) && hasOwn(listSavedLogs())
+  return !hasOwn(running) && hasOwn(listSavedLogs())
 }
 
 /** Returns whether there was a log to show. */
