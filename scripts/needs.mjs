@@ -21,7 +21,7 @@ import {
 const script = fileURLToPath(import.meta.url)
 const cache = join(root, '.cache')
 const isLinux = process.platform === 'linux'
-const SERVER_PACKAGES =
+export const SERVER_PACKAGES =
   'haproxy nftables default-jre-headless maven curl procps sed openssh-server rsync'.split(' ')
 
 /** `requires` names what a machine must have, so that `canProvide` is true. */

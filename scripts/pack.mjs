@@ -1,7 +1,8 @@
 // Makes the release tarballs: `npm run pack [-- [--no-parts] FOLDER]`. The default folder is `release`.
 //
-// `conclave-<version>.tgz` contains everything. The other tarballs are the single workspaces, for programs that import
-// `@conclave/*`: see docs/guides/installing.md.
+// `conclave-<version>.tgz` contains everything. `conclave-zookeeper-<version>.tgz` has the jars that three hubs
+// run, and needs Maven or `MVNW_REPOURL`. The other tarballs are the single workspaces, for programs that import
+// `@conclave/*`: see docs/guides/installing.md. `--no-parts` makes only the first tarball.
 
 import { spawnSync } from 'node:child_process'
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -9,6 +10,7 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { assemble } from './assemble.mjs'
+import { provideJars, stageJars } from './jars.mjs'
 import { copyManual } from './manual.mjs'
 import { manifestOf, releasedFiles, root, WORKSPACES } from './workspaces.mjs'
 
@@ -27,6 +29,7 @@ try {
   if (values['no-parts'] !== true) {
     pack(WORKSPACES.filter(name => name !== 'conclave').map(stageWorkspace), release)
     pack([stageWorkspace('conclave')], join(release, 'on-parts'))
+    await packJars()
   }
   console.log(join(release, `conclave-${manifestOf('conclave').version}.tgz`))
 } catch (error) {
@@ -46,6 +49,15 @@ async function stageWhole() {
   for (const field of DEVELOPMENT_FIELDS) delete manifest[field]
   writeFileSync(join(folder, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`)
   return folder
+}
+
+/** A machine that cannot get the jars still makes the other tarballs. Standard output names only the first tarball. */
+async function packJars() {
+  const tarball = join(release, `conclave-zookeeper-${manifestOf('conclave').version}.tgz`)
+  const jars = await provideJars().catch(error => console.error(`Left out ${tarball}: ${error.message}`))
+  if (jars === undefined) return
+  pack([stageJars(jars, join(staging, 'jars'))], release)
+  console.error(`Three hubs also need ${tarball}.`)
 }
 
 function stageWorkspace(name) {

@@ -23,9 +23,9 @@ jobs:
       # The checkout belongs to the host's user.
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - run: npm test
-      - run: npm run pack -- --no-parts
-      - run: apt-get update && apt-get install -y --no-install-recommends gh
-      # The file is missing if the tag and the version of the package differ.
-      - run: gh release create "$GITHUB_REF_NAME" "release/conclave-${GITHUB_REF_NAME#v}.tgz" --draft --verify-tag --notes 'See CHANGELOG.md.'
+      - run: apt-get update && apt-get install -y --no-install-recommends gh maven
+      - run: npm run pack
+      # A file is missing if the tag and the version of the package differ, or if Maven has failed.
+      - run: gh release create "$GITHUB_REF_NAME" "release/conclave-${GITHUB_REF_NAME#v}.tgz" "release/conclave-zookeeper-${GITHUB_REF_NAME#v}.tgz" --draft --verify-tag --notes 'See CHANGELOG.md.'
         env:
           GH_TOKEN: ${{ github.token }}

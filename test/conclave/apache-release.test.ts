@@ -88,6 +88,14 @@ test('release - an archive needs its checksum and the pinned version, from a fil
   expect(installedZooKeeper(envOf()).classPath).toContain(`${RELEASE_FOLDER}/conf:`)
 })
 
+test("release - every user can read it under a strict umask, but the user's data folder stays private", async () => {
+  await makeArchive()
+  for (const flags of ['--out opt/maven', `--out opt/archive --from ${RELEASE_ARCHIVE}`, ''])
+    await run(`umask 027; conclave ensemble install ${flags}`)
+  expect(await run('find opt ! -perm -o=r -o -type d ! -perm -o=x')).toBe('')
+  expect(await run('stat -c %a home home/conclave')).toBe('750\n750\n')
+})
+
 test("release - the hub's Dockerfile puts it where its variable points", async () => {
   const dockerfile = readText('deploy/hub/Dockerfile')
   await run(/^RUN (.*ensemble install.*)/m.exec(dockerfile)![1]!)

@@ -163,7 +163,7 @@ test('install - the types of steps hold with TypeScript 5', async () => {
 test('install - programs that import the tarballs of the parts share their classes with conclave', async () => {
   await using parts = new Project()
   const whole = await parts.pack()
-  const others = readdirSync(dirname(whole)).filter(name => /^conclave-[a-z]/.test(name))
+  const others = readdirSync(dirname(whole)).filter(name => /^conclave-(?!zookeeper)[a-z]/.test(name))
   await parts.install(
     ...[...others, join('on-parts', basename(whole))].map(name => join(dirname(whole), name)),
   )

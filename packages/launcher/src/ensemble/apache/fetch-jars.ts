@@ -1,4 +1,5 @@
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { copyFileSync, existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
 import { join, posix } from 'node:path'
 import { messageOf, UsageError } from '@conclave/core'
 import type { Caller } from '../../caller.ts'
@@ -8,10 +9,12 @@ import { findDamagedFile } from './checksums.ts'
 import { isUrl, load, shown } from './load.ts'
 import {
   CHECKSUMS_FILE,
+  JARS_PACKAGE,
   MAVEN_ARGUMENTS,
   mavenProject,
   pinnedChecksums,
   RELEASE_ARCHIVE,
+  RELEASE_FOLDER,
   repositoryPaths,
   ZOOKEEPER_VERSION,
 } from './pinned.ts'
@@ -23,19 +26,22 @@ const MIRROR_VARIABLE = 'MVNW_REPOURL'
 interface Source {
   /** Completes "Fetching Apache ZooKeeper …". */
   readonly name: string
+  /** What to do about a jar with a wrong checksum. */
+  readonly remedy: string
   fetch(folder: string, signal: AbortSignal): Promise<void>
 }
 
 const MAVEN: Source = {
   name: 'with Maven',
+  remedy: "check the mirror, and Maven's local repository",
   async fetch(folder, signal) {
     await runTool('mvn', MAVEN_ARGUMENTS, { cwd: folder, signal })
   },
 }
 
-/** Whether this machine has Maven, or names a mirror. @internal */
+/** Whether this machine has the package of the jars or Maven, or names a mirror. @internal */
 export function canFetchJars(): boolean {
-  return Boolean(process.env[MIRROR_VARIABLE]) || isOnPath('mvn')
+  return installedPackage() !== undefined || Boolean(process.env[MIRROR_VARIABLE]) || isOnPath('mvn')
 }
 
 /** Puts the pinned jars into `lib` below `folder`, from the first source that has them. */
@@ -43,7 +49,7 @@ export async function fetchJars(folder: string, { signal, tell }: Caller): Promi
   writeFileSync(join(folder, CHECKSUMS_FILE), pinnedChecksums())
   writeFileSync(join(folder, 'pom.xml'), mavenProject())
   let problem: string | undefined
-  for (const source of await sourcesOf(process.env, folder, signal)) {
+  for await (const source of sourcesOf(folder, signal)) {
     if (problem !== undefined) tell(problem)
     tell(`Fetching Apache ZooKeeper ${ZOOKEEPER_VERSION} ${source.name}.`)
     problem = await problemOf(source, folder, signal)
@@ -52,7 +58,7 @@ export async function fetchJars(folder: string, { signal, tell }: Caller): Promi
   if (!process.env[MIRROR_VARIABLE])
     tell(`Without Maven, set ${MIRROR_VARIABLE} to the URL of Maven Central or a mirror.`)
   tell(
-    `Without a network, get Apache's archive and its checksum, and run: conclave ensemble install --from ${RELEASE_ARCHIVE}`,
+    `Without a network, install the tarball ${JARS_PACKAGE} beside Conclave. Or get Apache's archive and its checksum, and run: conclave ensemble install --from ${RELEASE_ARCHIVE}`,
   )
   throw installationError(problem ?? "Maven is missing: run 'sudo apt-get install maven'")
 }
@@ -66,13 +72,36 @@ async function problemOf(source: Source, folder: string, signal: AbortSignal): P
     return messageOf(error)
   }
   const damaged = findDamagedFile(folder)
-  return (
-    damaged && `${damaged} does not match its pinned SHA-256: check the mirror, and Maven's local repository`
-  )
+  return damaged && `${damaged} does not match its pinned SHA-256: ${source.remedy}`
+}
+
+async function* sourcesOf(folder: string, signal: AbortSignal): AsyncIterable<Source> {
+  const installed = installedPackage()
+  if (installed !== undefined) yield installed
+  yield* await repositoriesOf(process.env, folder, signal)
+}
+
+/** Finds the jars in each `node_modules` that Node.js would search. It runs no code of that package. */
+function installedPackage(): Source | undefined {
+  const jars = createRequire(import.meta.url)
+    .resolve.paths(JARS_PACKAGE)
+    ?.map(modules => join(modules, JARS_PACKAGE, RELEASE_FOLDER, 'lib'))
+    .find(existsSync)
+  if (jars === undefined) return undefined
+  return {
+    name: `from the package ${JARS_PACKAGE}`,
+    remedy: `install the tarball ${JARS_PACKAGE} of this version of Conclave again`,
+    async fetch(folder) {
+      mkdirSync(join(folder, 'lib'))
+      // Copy only the pinned names, because no checksum would cover another jar.
+      for (const name of repositoryPaths().map(path => posix.basename(path)))
+        copyFileSync(join(jars, name), join(folder, 'lib', name))
+    },
+  }
 }
 
 /** Maven knows the user's mirrors. But it ignores npm's proxy, and would wait in vain for a direct connection. */
-async function sourcesOf(
+async function repositoriesOf(
   env: NodeJS.ProcessEnv,
   folder: string,
   signal: AbortSignal,
@@ -118,6 +147,7 @@ function hasProxy(url: URL, env: NodeJS.ProcessEnv): boolean {
 function repositoryAt(url: string): Source {
   return {
     name: `from ${shown(url)}`,
+    remedy: MAVEN.remedy,
     async fetch(folder, signal) {
       mkdirSync(join(folder, 'lib'))
       for (const path of repositoryPaths()) {

@@ -7,6 +7,9 @@ export const RELEASE_FOLDER = `zookeeper-${ZOOKEEPER_VERSION}`
 /** The name under which Apache publishes that release. @internal */
 export const RELEASE_ARCHIVE = `apache-zookeeper-${ZOOKEEPER_VERSION}-bin.tar.gz`
 
+/** The package that `npm run pack` makes of the jars. It has them in `RELEASE_FOLDER`. @internal */
+export const JARS_PACKAGE = 'conclave-zookeeper'
+
 /** The file in a release's folder that lists its checksums, in the format of `sha256sum`. */
 export const CHECKSUMS_FILE = 'SHA256SUMS'
 

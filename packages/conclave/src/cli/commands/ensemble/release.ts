@@ -19,7 +19,7 @@ function releaseCommand(name: string): Command {
   return new Command(name)
     .option(
       '--from <archive>',
-      `the file or URL of ${RELEASE_ARCHIVE} (default: download the jars with Maven)`,
+      `the file or URL of ${RELEASE_ARCHIVE} (default: the jars of the package conclave-zookeeper, or of Maven)`,
     )
     .option(
       '--sha512 <checksum>',

@@ -3,8 +3,10 @@
 
 import { statSync } from 'node:fs'
 import { resolve } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { codeOf, UsageError } from '@conclave/core'
 import { PeerFolder } from '@conclave/hub/peers'
+import { makeTreeReadable } from '@conclave/launcher/apache'
 import type { Command } from 'commander'
 import { parseVariables } from '../../../input/env-syntax.ts'
 import {
@@ -39,11 +41,18 @@ export function inspectHub(command: Command, flags: readonly string[]): LocalHub
   if (setting !== undefined)
     throw new UsageError(`--systemd does not take ${setting.long}: set ${setting.envVar} in ${ENV_FILE}`)
   checkSystemd(HUB_UNIT)
+  shareInstallation()
   const assignments = propertyOf(HUB_UNIT, 'Environment').matchAll(/"(\w+)=([^"]*)"|(\w+)=(\S*)/g)
   const ofUnit = [...assignments].map(match => [match[1] ?? match[3]!, match[2] ?? match[4]] as const)
   const variables = { ...Object.fromEntries(ofUnit), ...readEnvFile() }
   const dataDir = resolve('/', variables['CONCLAVE_HUB_DATA'] || `${STATE_FOLDER}/data`)
   return { variables, dataDir, data: new PeerFolder(dataDir).data, isRunning: isRunning(HUB_UNIT) }
+}
+
+/** npm applies root's umask, which may keep the users of the units from reading Conclave. A clone stays as it is. */
+function shareInstallation(): void {
+  const [installation] = /^.*\/node_modules\/conclave(?=\/)/.exec(fileURLToPath(import.meta.url)) ?? []
+  if (installation !== undefined) makeTreeReadable(installation)
 }
 
 export function readEnvFile(): Variables {

@@ -1,9 +1,15 @@
 import { spawnSync } from 'node:child_process'
-import { existsSync } from 'node:fs'
+import { chmodSync, existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { UsageError } from '@conclave/core'
-import { RELEASE_ARCHIVE } from '@conclave/launcher'
-import { canFetchJars, installRelease, RELEASE_FOLDER } from '@conclave/launcher/apache'
+import { ZOOKEEPER_VERSION } from '@conclave/launcher'
+import {
+  canFetchJars,
+  installRelease,
+  JARS_PACKAGE,
+  makeTreeReadable,
+  RELEASE_FOLDER,
+} from '@conclave/launcher/apache'
 import { interruptSignal } from '../../../interrupt.ts'
 import { UNIT_PATH } from '../../../systemd/install-unit.ts'
 import { say } from '../../../terminal/output.ts'
@@ -24,7 +30,7 @@ export function checkZooKeeper(variables: Variables): void {
   const home = zooKeeperHomeOf(variables)
   const folders = [home, variables['JAVA_HOME']].flatMap(each => (each ? join(each, 'bin') : []))
   const java = [...folders, ...UNIT_PATH].map(folder => join(folder, 'java')).find(existsSync)
-  const advice = `run 'apt-get install default-jre-headless maven', or set JAVA_HOME in ${ENV_FILE}`
+  const advice = `run 'apt-get install default-jre-headless', or set JAVA_HOME in ${ENV_FILE}`
   if (java === undefined) throw new UsageError(`three hubs need Java, which this machine lacks: ${advice}`)
   const [, version] =
     /version "(?:1\.)?(\d+)/.exec(spawnSync(java, ['-version'], { encoding: 'utf8' }).stderr ?? '') ?? []
@@ -37,16 +43,16 @@ export function checkZooKeeper(variables: Variables): void {
     throw new UsageError(`CONCLAVE_ZOOKEEPER_HOME names ${home}, which does not exist`)
   if (!canFetchJars())
     throw new UsageError(
-      `fetching Apache ZooKeeper needs Maven, which this machine lacks: run 'apt-get install maven', or 'conclave ensemble install --out ${PARENT} --from ${RELEASE_ARCHIVE}'`,
+      `three hubs need Apache ZooKeeper ${ZOOKEEPER_VERSION}, which this machine lacks: install the tarball ${JARS_PACKAGE} beside Conclave with 'npm install -g', or run 'apt-get install maven'`,
     )
 }
 
 /** Installs the pinned release, or verifies its checksums. */
 export async function provideZooKeeper(variables: Variables): Promise<void> {
   if (zooKeeperHomeOf(variables) !== zooKeeperHomeOf({})) return
-  // The hub's user must be able to read the files, whatever root's umask is.
-  const umask = process.umask(0o022)
-  await installRelease(PARENT, undefined, { signal: interruptSignal(), tell: say }).finally(() =>
-    process.umask(umask),
-  )
+  const folder = await installRelease(PARENT, undefined, { signal: interruptSignal(), tell: say })
+  // An operator may have created these folders under a strict umask.
+  makeTreeReadable(folder)
+  const { mode } = statSync(PARENT)
+  if ((mode & 0o111) !== 0o111) chmodSync(PARENT, mode | 0o111)
 }
