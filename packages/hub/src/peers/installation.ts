@@ -28,19 +28,22 @@ export class PeerInstallation {
 
   /** Checks that each peer's name resolves to a usable address. */
   async checkNames(): Promise<void> {
+    const problem = await this.findNameProblem()
+    if (problem !== undefined) throw new UsageError(problem)
+  }
+
+  /** Resolves to a sentence about the first name without a usable address, with its remedy. */
+  async findNameProblem(): Promise<string | undefined> {
     const { self, others } = this.#talk
     for (const { host } of [self, ...others]) {
       const addresses = await nodeNetwork.lookup(host).catch(() => [])
       if (addresses.length === 0)
-        throw new UsageError(
-          `the peer ${host} does not resolve on this machine: add it to DNS or to /etc/hosts`,
-        )
+        return `the peer ${host} does not resolve on this machine: add it to DNS or to /etc/hosts`
       // Debian resolves a machine's own name to loopback, and a cloned disk keeps that line.
       if (host !== self.host && !isLoopback(self.host) && addresses.some(isLoopback))
-        throw new UsageError(
-          `the peer ${host} resolves to a loopback address on this machine: correct /etc/hosts`,
-        )
+        return `the peer ${host} resolves to a loopback address on this machine: correct /etc/hosts`
     }
+    return undefined
   }
 
   /** Checks that the peer ports and these further endpoints are free, and that no other machine runs this hub. */
@@ -106,10 +109,10 @@ export class PeerInstallation {
   async checkRestart(): Promise<void> {
     const [own, ...others] = await this.#askAll()
     const weak = others.find(({ report }) => report?.state !== 'serving')
-    if (own!.report?.state === 'serving' && weak !== undefined)
-      throw new UsageError(
-        `restarting this hub would interrupt the cluster, because the hub ${weak.seen.name} does not serve: repair that hub first`,
-      )
+    if (own!.report?.state !== 'serving' || weak === undefined) return
+    const reason =
+      (await this.findNameProblem()) ?? `the hub ${weak.seen.name} does not serve: repair that hub first`
+    throw new UsageError(`restarting this hub would interrupt the cluster, because ${reason}`)
   }
 
   /** Asks all three hubs how far the start of this machine's hub has come. */

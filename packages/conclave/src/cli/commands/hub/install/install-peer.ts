@@ -15,9 +15,10 @@ import {
   type Unit,
 } from '../../../systemd/install-unit.ts'
 import { asUser } from '../../../systemd/unit-user.ts'
-import { say } from '../../../terminal/output.ts'
+import { say, warn } from '../../../terminal/output.ts'
 import { PEERS_VARIABLE, STORE_VARIABLE, type HubValues, type Variables } from '../options.ts'
 import { stagedBackupOf } from '../staged-backup.ts'
+import { cloudInitWarning } from './cloud-init.ts'
 import { ENV_FILE, HUB_UNIT, provideDataFolder, type LocalHub } from './hub-unit.ts'
 import { isPeer } from './join-token.ts'
 import type { PendingRestore } from './pending-restore.ts'
@@ -76,6 +77,12 @@ export async function preparePeer(
   await checkSettings(hub, variables, values.memory)
   await checkNetwork(installation, hub, request, self)
   if (mustRestart) await installation.checkRestart()
+  // A member passes `checkNetwork` with a broken name.
+  for (const warning of [
+    await installation.findNameProblem(),
+    cloudInitWarning(peers.map(({ host }) => host)),
+  ])
+    if (warning !== undefined) warn(warning)
   await provideZooKeeper(variables)
 
   const install = async (): Promise<void> => {
@@ -187,7 +194,11 @@ function unitOf(variables: Variables, installation: PeerInstallation): Unit {
     faultSinceMs = verdict.obstacle === undefined ? undefined : (faultSinceMs ?? nowMs)
     if (nowMs < (faultSinceMs ?? nowMs) + FAULT_TIMEOUT_MS && nowMs < startedAtMs + START_TIMEOUT_MS)
       return undefined
-    const reason = verdict.obstacle ?? verdict.progress ?? `see 'journalctl -u ${HUB_UNIT.name}'`
+    const reason =
+      (await installation.findNameProblem()) ??
+      verdict.obstacle ??
+      verdict.progress ??
+      `see 'journalctl -u ${HUB_UNIT.name}'`
     throw new ConclaveError(`the hub is installed and keeps trying, but does not serve yet; ${reason}`, {
       code: 'ENSEMBLE_START',
     })
