@@ -1,6 +1,7 @@
 // `hub init --systemd` and `hub join --systemd` on three machines with real systemd, nftables and Java.
 // @module-tag root
 // @module-tag debian-server
+// @module-tag current-zookeeper
 // @module-tag maven-repository
 
 import { cpSync } from 'node:fs'
@@ -56,16 +57,22 @@ test(
   'hub install - each mistake gets its own message, a repetition is safe, and lost disks need a restore',
   OPTIONS,
   () =>
-    withSite(async ({ machines }) => {
+    withSite(async site => {
+      const { machines } = site
       const [one, two, three] = machines
-      await Promise.all(machines.map(machine => machine.run(INSTALL)))
+      // The first machine gets its jars from Maven. The others have the second tarball, and a strict umask.
+      await Promise.all([
+        one.run(INSTALL.replace('*', '[0-9]*')),
+        two.run(`umask 027; ${INSTALL}`),
+        three.run(
+          `umask 027; ${INSTALL}; conclave ensemble install --out /opt/conclave; chmod -R o= /opt/conclave`,
+        ),
+      ])
       await expectRefusal(one, `${INIT} --memory 1535MiB`, 'needs 1536 MiB')
       await expectRefusal(one, INIT.replace('host-3', 'hots-3'), 'hots-3 does not resolve')
-      await one.run('mv /usr/bin/mvn /root')
-      await expectRefusal(one, INIT, 'needs Maven')
-      await one.run(
-        `mv /root/mvn /usr/bin; systemd-run --unit squatter --socket-property ListenStream=7012 true`,
-      )
+      await expectRefusal(one, INIT, 'install the tarball conclave-zookeeper')
+      await site.addMaven(0)
+      await one.run('systemd-run --unit squatter --socket-property ListenStream=7012 true')
       await expectRefusal(one, INIT, 'port 7012, which another program uses')
       await one.run('systemctl stop squatter.socket')
       await two.run(block('7011'))
@@ -100,7 +107,10 @@ test(
       await two.run(block('7010-7013'))
       await expectRefusal(two, `${JOIN} <~/token`, 'cannot reach this machine on port 7010')
       expect(await two.run(`${UNBLOCK}; ${JOIN} <~/token 2>&1`)).toContain('waits for host-3:7000')
-      expect(await three.run(`${JOIN} <~/token 2>&1`)).toContain('conclave-hub is ready')
+      three.write({ '/etc/cloud/cloud.cfg': 'manage_etc_hosts: true\n' })
+      expect(await three.run(`${JOIN} <~/token 2>&1`)).toMatch(
+        /cloud-init .* delete host-1, host-2, host-3[^]*conclave-hub is ready/,
+      )
       await untilRedundant(one, url)
       await one.run(`conclave zk -c '${url}' create /kept tea; conclave backup ~/saved.backup -c '${url}'`)
 
@@ -117,9 +127,14 @@ test(
       const visible = await two.run('journalctl; systemctl cat conclave-hub; ps axww')
       for (const hidden of [token.slice(20, 60), secret]) expect(visible).not.toContain(hidden)
 
-      await three.run('systemctl stop conclave-hub')
+      await two.run('cp /etc/hosts ~; grep -v host-3 ~/hosts >/etc/hosts')
+      expect(await two.run(`${JOIN} 2>&1`)).toMatch(/host-3 does not resolve[^]*keeps running/)
       await two.run(INSTALL)
-      await expectRefusal(two, JOIN, 'would interrupt the cluster')
+      await expectRefusal(two, JOIN, 'because the peer host-3 does not resolve')
+      await two.run('cat ~/hosts >/etc/hosts')
+
+      await three.run('systemctl stop conclave-hub')
+      await expectRefusal(two, JOIN, 'would interrupt the cluster, because the hub host-3')
       await three.run(JOIN)
       await two.run(JOIN)
       expect((await invocations())[1]).not.toBe(before[1])

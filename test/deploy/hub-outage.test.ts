@@ -26,7 +26,7 @@ const FLAGS = /:3000 (.*) --connect /
   .replaceAll("'", '')
   .split(' ')
 const BALANCER = blockOf('three-machines', 'listen shop')
-  .replace('bind :80', 'bind 127.0.0.1:8080')
+  .replace(/bind :80\n.*v6only/, 'bind 127.0.0.1:8080')
   .replace(/host-(\d)(?=:3000)/g, (_, number) => addressOf(number - 1))
 /** The `defaults` are Debian's. */
 const HAPROXY = `

@@ -17,7 +17,7 @@ import { program } from '../support/programs.ts'
 
 const rulesOf = (file: string): string =>
   readText(file)
-    .match(/http-request .*/g)!
+    .match(/http-request (deny|set-uri) .*/g)!
     .join('\n')
 const RULES = rulesOf('docs/guides/three-machines.md')
 

@@ -3,6 +3,7 @@
 import { appendFileSync, copyFileSync, readdirSync, readFileSync } from 'node:fs'
 import { eventually } from '@conclave/testing'
 import { expect, test } from 'vitest'
+import { SERVER_PACKAGES } from '../../scripts/needs.mjs'
 import { readText } from '../architecture/repository.ts'
 import { failuresIn, type Answer, type Traffic } from './support/fleet.ts'
 import { Ledger } from './support/ledger.ts'
@@ -28,10 +29,24 @@ test('three machines - the guide has at most 15 commands, and chains none', { ta
 })
 
 test(
+  "three machines - the guide asks for the test's packages and Conclave's Node.js",
+  { tags: ['quick'] },
+  () => {
+    const ofTest = ['maven', 'procps', 'sed', 'openssh-server']
+    expect([.../`apt-get install (.*)`/.exec(GUIDE)![1]!.split(' '), ...ofTest].sort()).toEqual(
+      SERVER_PACKAGES.toSorted(),
+    )
+    expect(GUIDE).toContain(
+      `Node.js ${JSON.parse(readText('package.json')).engines.node.replace('>=', '')} or newer`,
+    )
+  },
+)
+
+test(
   "three machines - the quick start's service survives each event of the guide",
-  { tags: ['root', 'debian-server', 'maven-repository'], timeout: 2_700_000 },
+  { tags: ['root', 'debian-server', 'current-zookeeper'], timeout: 2_700_000 },
   async () => {
-    await using site = new Site()
+    await using site = new Site({ hasIpv6: true })
     await site.boot()
     await site.addBackupServer()
     using peaks = new MemoryPeaks(site)
@@ -78,6 +93,7 @@ async function setUp({ site, operator, ledger }: Story): Promise<void> {
   await onEach(host => operator.addBalancer(host))
   const found = await operator.follow(2, guide('curl'))
   expect(found.replace(/(?<="term":")\d+/, '…')).toContain(guide('"hits"').trim())
+  expect(await operator.follow(0, /conclave logs \w+/.exec(GUIDE)![0])).toContain('Using the agent of shop')
   await onEach(host => operator.follow(host, guide('rsync')))
   await ledger.start(operator.savedLine('CONCLAVE_CONNECT'))
   await operator.untilReplicasOn(MACHINES)

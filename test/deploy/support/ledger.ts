@@ -26,7 +26,7 @@ export class Ledger {
         '[Service]\nEnvironmentFile=/root/ledger.env\nExecStart=node /root/ledger.mjs %i\n',
     })
     await this.#machine.run(`cd; touch acknowledged failures tasks
-      npm install ./conclave-*.tgz
+      npm install ./conclave-[0-9]*.tgz
       systemctl start conclave-ledger@write`)
     await this.untilProgress()
   }

@@ -32,19 +32,21 @@ const TRAFFIC = fileURLToPath(new URL('fleet-traffic.js', import.meta.url))
 const MAVEN_REPOSITORY = join(root, `.cache/programs/zookeeper-${ZOOKEEPER_VERSION}-maven`)
 /** The image has run none of its packages' install scripts, which would do this. */
 const CONFIGURE_PACKAGES = `ln -s ../lib/node_modules/npm/bin/npm-cli.js /usr/local/bin/npm
-ln -s /usr/lib/jvm/default-java/bin/java /usr/share/maven/bin/mvn /usr/bin
+ln -s /usr/lib/jvm/default-java/bin/java /usr/bin
 ln -s which.debianutils /usr/bin/which
 useradd --system --user-group haproxy
 systemd-tmpfiles --create haproxy.conf
 systemctl enable --now haproxy`
 
+const ipv6Of = (address: string): string => `fd00::${address.replaceAll('.', ':')}`
+
 export const nameOf = (host: number): string =>
   host === BACKUP_SERVER ? 'backup-server' : `host-${host + 1}`
 
 /**
- * Three Debian machines with systemd, Node.js, Java, Maven, nftables and HAProxy, and with Conclave's tarball in `/root`.
- * They share no folder. They have no internet either, so npm and Maven work offline from warm caches.
- * Give the test the tags `root`, `debian-server` and `maven-repository`.
+ * Three Debian machines with systemd, Node.js, Java, nftables and HAProxy, and with Conclave's two tarballs in `/root`.
+ * They share no folder. They have no internet either, so npm works offline from a warm cache.
+ * Give the test the tags `root`, `debian-server` and `current-zookeeper`.
  */
 export class Site implements AsyncDisposable {
   readonly hosts: Hosts = new Hosts(OUTSIDE + 1)
@@ -55,10 +57,17 @@ export class Site implements AsyncDisposable {
   /** What each new machine gets a copy of, by its path there. */
   #copies: Readonly<Record<string, string>> = {}
   #registry = ''
+  readonly #hasIpv6: boolean
+
+  /** With `hasIpv6`, each name also has an IPv6 address. */
+  constructor({ hasIpv6 = false } = {}) {
+    this.#hasIpv6 = hasIpv6
+  }
 
   async boot(): Promise<void> {
     const { project } = this
-    const tarball = await project.pack('--no-parts')
+    const tarball = await project.pack()
+    const jars = tarball.replace(/conclave-(?=[^/]*$)/, '$&zookeeper-')
     const cache = project.beside('npm-cache')
     project.write({ 'package.json': MANIFEST })
     await project.install('--cache', cache, tarball)
@@ -67,12 +76,20 @@ export class Site implements AsyncDisposable {
     const npm = dirname(dirname(realpathSync((await shell('command -v npm')).trim())))
     this.#copies = {
       [`/root/${basename(tarball)}`]: tarball,
+      [`/root/${basename(jars)}`]: jars,
       '/root/.npm': cache,
-      '/root/.m2/repository': realpathSync(MAVEN_REPOSITORY),
       '/usr/local/lib/node_modules/npm': npm,
     }
     this.#plugIn(OUTSIDE)
     await Promise.all(MACHINES.map(host => this.#create(host)))
+  }
+
+  /** Gives a machine Maven, which works offline. Give the test the tag `maven-repository`. */
+  async addMaven(host: number): Promise<void> {
+    const machine = this.machines[host]!
+    cpSync(realpathSync(MAVEN_REPOSITORY), machine.pathOf('/root/.m2/repository'), { recursive: true })
+    machine.write({ '/root/.m2/settings.xml': '<settings><offline>true</offline></settings>' })
+    await machine.run('ln -s /usr/share/maven/bin/mvn /usr/bin')
   }
 
   /** Boots the machine `backup-server`, where root of each present or later machine can log in with SSH. */
@@ -103,7 +120,6 @@ export class Site implements AsyncDisposable {
       cpSync(source, machine.pathOf(path), { recursive: true })
     machine.write({
       '/root/.npmrc': `offline=true\naudit=false\nregistry=${this.#registry}`,
-      '/root/.m2/settings.xml': '<settings><offline>true</offline></settings>',
     })
     this.#publishNames()
     await this.switchOn(host)
@@ -111,7 +127,11 @@ export class Site implements AsyncDisposable {
   }
 
   #publishNames(): void {
-    const lines = this.addresses.slice(0, OUTSIDE).map((address, host) => `${address} ${nameOf(host)}\n`)
+    const lines = this.addresses
+      .slice(0, OUTSIDE)
+      .flatMap((address, host) =>
+        [address, ...(this.#hasIpv6 ? [ipv6Of(address)] : [])].map(each => `${each} ${nameOf(host)}\n`),
+      )
     for (const machine of this.machines)
       machine.write({ '/etc/hosts': `127.0.0.1 localhost\n${lines.join('')}` })
   }
@@ -131,6 +151,7 @@ export class Site implements AsyncDisposable {
   #plugIn(host: number): void {
     this.hosts.reset(host, this.addresses[host])
     this.hosts.ip(host, 'route add 10.9.0.0/16 dev cable')
+    if (this.#hasIpv6) this.hosts.ip(host, `address add ${ipv6Of(this.addresses[host]!)}/64 dev cable nodad`)
   }
 
   /** Boots a new machine with the same name and an empty disk, and updates `/etc/hosts` on all machines. */
