@@ -32,9 +32,24 @@ describe('a sick disk', { timeout: 900_000 }, () => {
       expect([(await doctor.ended).code, doctor.stdout]).toEqual([1, expect.stringMatching(cause)])
       expect(othersOf(sick).map(machine => site.serverPid(machine))).toEqual(servers)
       site.delaySyncs(sick, 0)
-      await (role === 'leading' ? site.proveRedundancy(sick) : site.untilRedundant())
+      await site.proveRedundancy(sick)
       await site.expectNothingLost()
     })
+
+  test('each write of the leading machine fails', async () => {
+    await using site = new SickSite()
+    const sick = await site.startWith('leading')
+    await site.suffer(
+      'each write of the leading machine fails',
+      () => site.breakDisk(sick),
+      () => site.untilDeposed(sick),
+    )
+    expect((await site.untilProblem(sick, /failing or read-only|EIO/)).remedy).not.toContain('space')
+    await site.powerOff(sick)
+    site.boot(sick)
+    await site.proveRedundancy(sick)
+    await site.expectNothingLost()
+  })
 
   test('a slow leading server stays while another machine is off', async () => {
     await using site = new SickSite()

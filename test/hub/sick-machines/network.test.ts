@@ -47,6 +47,7 @@ describe('a sick network', { timeout: 900_000 }, () => {
     for (const machine of MACHINES) site.hosts.deliverPackets(machine)
     await site.untilComplete()
     expect(await site.leaders()).toEqual(leaders)
+    await site.proveRedundancy(sick)
     await site.expectNothingLost()
   })
 

@@ -24,7 +24,7 @@ describe('a sick server', { timeout: 900_000 }, () => {
     )
     await site.untilRedundant()
     expect(othersOf(sick).map(machine => site.serverPid(machine))).toEqual(servers)
-    if (role === 'leading') await site.proveRedundancy(sick)
+    await site.proveRedundancy(sick)
     await site.expectNothingLost()
   })
 

@@ -1,6 +1,6 @@
 import { rm, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { nodeDisk, type Clock, type Timer } from '@conclave/core'
+import { codeOf, nodeDisk, type Clock, type Timer } from '@conclave/core'
 import { DiskMachine } from './disk-machine.ts'
 import type { Facts } from './facts.ts'
 
@@ -8,6 +8,8 @@ const TICK_MS = 250
 const WRITE_INTERVAL_MS = 2_000
 /** Room for a few logs of the server. */
 export const MIN_FREE_BYTES = 64 * 1024 * 1024
+/** Linux makes a file system read-only after errors of its disk. */
+const BROKEN: ReadonlySet<string | undefined> = new Set(['EIO', 'EROFS'])
 const BLOCK = Buffer.alloc(4_096, 1)
 
 /** Watches the disk of a hub whose server does not tell of it. A write also finds a quota, and a disk that has become read-only. */
@@ -15,7 +17,7 @@ export class DiskWatch {
   readonly #clock: Clock
   readonly #file: string
   readonly #machine = new DiskMachine()
-  #space: 'low' | 'full' | undefined
+  #space: 'low' | 'full' | 'broken' | undefined
   #isChecking = false
   /** This time is a sum of ticks, so that a stall of the hub itself does not count. */
   #sinceWriteMs = Infinity
@@ -28,7 +30,7 @@ export class DiskWatch {
 
   get state(): Facts['disk'] {
     const pace = this.#machine.state
-    return this.#space === 'full' && pace !== 'stuck' ? 'full' : (pace ?? this.#space)
+    return pace === 'stuck' || this.#space === 'low' ? (pace ?? this.#space) : (this.#space ?? pace)
   }
 
   start(): void {
@@ -51,8 +53,8 @@ export class DiskWatch {
       // Some network file systems always report 0.
       const freeBytes = await nodeDisk.freeBytes(dirname(this.#file)).catch(() => 0)
       this.#space = freeBytes > 0 && freeBytes < MIN_FREE_BYTES ? 'low' : undefined
-    } catch {
-      this.#space = 'full'
+    } catch (error) {
+      this.#space = BROKEN.has(codeOf(error)) ? 'broken' : 'full'
     }
     this.#machine.onWritten()
     this.#isChecking = false

@@ -77,8 +77,8 @@ export interface Facts {
   /** `single` has the embedded server, `peer` is one of three hubs, and a `guest` uses an existing ensemble. */
   readonly kind: 'single' | 'peer' | 'guest'
   readonly hasQuorum: boolean
-  /** `low`: the disk is nearly full. `full`: writes fail. `stuck`: a write hangs. */
-  readonly disk: 'low' | 'full' | 'slow' | 'stuck' | undefined
+  /** `low`: the disk is nearly full. `full` and `broken`: writes fail. `stuck`: a write hangs. */
+  readonly disk: 'low' | 'full' | 'broken' | 'slow' | 'stuck' | undefined
   readonly server?: ServerFacts | undefined
   readonly isMemoryFull: boolean
   /** Absent until the hub's node has started. */

@@ -16,6 +16,8 @@ export const HOLD_MS = {
   unheardLeader: 15_000,
 }
 
+const TAKES_NO_WRITES: ReadonlySet<Facts['disk']> = new Set(['full', 'broken', 'stuck'])
+
 type OwnState = 'starting' | 'serving' | 'away'
 
 export interface Health extends HealthReport {
@@ -86,7 +88,7 @@ export class HealthMachine {
     this.#problems = problems
     this.#state = state
     const causeOf = (key: string): string | undefined => problems.find(each => each.key === key)?.cause
-    const whyFull = causeOf(facts.disk === 'full' || facts.disk === 'stuck' ? 'disk' : 'memory')
+    const whyFull = causeOf(TAKES_NO_WRITES.has(facts.disk) ? 'disk' : 'memory')
     return { health: { ...report, whyFull, view }, lines, resigns: reason !== undefined }
   }
 

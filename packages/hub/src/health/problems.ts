@@ -31,16 +31,18 @@ const FOREIGN_STORE_REMEDIES: Readonly<Record<Facts['kind'], string>> = {
 }
 
 const FREE_SPACE = 'free some space on the disk of --data, or enlarge it'
+const CHECK_DISK = "check the disk of --data in the kernel's log, and repair or replace its machine"
 const DISK_PROBLEMS: Readonly<Record<NonNullable<Facts['disk']>, Pick<Problem, 'cause' | 'remedy'>>> = {
   low: { cause: "the hub's disk is nearly full", remedy: FREE_SPACE },
   full: { cause: "the hub's disk takes no writes, and may be full", remedy: FREE_SPACE },
+  broken: { cause: "the hub's disk takes no writes, because it is failing or read-only", remedy: CHECK_DISK },
   slow: {
     cause: "the hub's disk is slow: its writes take more than a second",
     remedy: 'stop what else loads the disk of --data, give the hub a faster disk, or replace its machine',
   },
   stuck: {
     cause: "the hub's disk hangs: a write has not finished within 10 s",
-    remedy: "check the disk of --data in the kernel's log, and repair or replace its machine",
+    remedy: CHECK_DISK,
   },
 }
 

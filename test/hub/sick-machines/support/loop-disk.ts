@@ -21,6 +21,7 @@ export function buildDiskTools(folder: string) {
 /** An ext4 file system on a loop device. Only root can create it. */
 export class LoopDisk implements Disposable {
   device = ''
+  #hasPower = true
   readonly image: string
   readonly #folder: string
   readonly #cutPower: string
@@ -37,7 +38,8 @@ export class LoopDisk implements Disposable {
 
   /** Drops all that has not reached the disk. Each later write fails, until `powerOn`. */
   cutPower(): void {
-    run(this.#cutPower, this.#folder, this.device, this.image)
+    if (this.#hasPower) run(this.#cutPower, this.#folder, this.device, this.image)
+    this.#hasPower = false
   }
 
   /** Mounts a copy of the image, because the mount namespaces of other machines keep the dead file system alive. */
@@ -46,6 +48,7 @@ export class LoopDisk implements Disposable {
     this[Symbol.dispose]()
     renameSync(`${this.image}.copy`, this.image)
     this.#mount()
+    this.#hasPower = true
   }
 
   [Symbol.dispose](): void {

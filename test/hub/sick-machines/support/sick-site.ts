@@ -47,6 +47,11 @@ export class SickSite extends ThreeMachines {
     else writeFileSync(file, String(delayMs))
   }
 
+  /** Each later access to the machine's disk fails, until its next boot. */
+  breakDisk(machine: number): void {
+    this.#disks[machine]!.cutPower()
+  }
+
   /** Unsynced data is lost. */
   override async powerOff(...machines: readonly number[]): Promise<void> {
     for (const machine of machines) this.hosts.disconnect(machine)
