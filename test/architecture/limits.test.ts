@@ -97,6 +97,7 @@ const ROWS: Readonly<Record<string, readonly Source[]>> = {
     () => Math.max(...valuesOf('supervisor/machines/replica-machine graceMs')),
   ],
   'time that a replica may stay frozen': ['supervisor/machines/freeze-watch DEFAULT_MAX_SILENCE_MS'],
+  'time that an agent or a hub may stay frozen': ['core/platform/freeze-watcher MAX_SILENCE_MS'],
   'wait for a server with `--start-offline`': ['cluster/agent/offline-start OFFLINE_DELAY_MS'],
   'time to evaluate an ecosystem file': ['conclave/cli/ecosystem/load-file EVALUATION_TIMEOUT_MS'],
   'output that `logs` keeps per replica; of its last crash': ['PLACE', 'CRASH'].map(

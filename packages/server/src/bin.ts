@@ -1,6 +1,14 @@
 #!/usr/bin/env node
 import { parseArgs } from 'node:util'
-import { codeOf, consoleLogger, forTerminal, messageOf, UsageError } from '@conclave/core'
+import {
+  codeOf,
+  consoleLogger,
+  forTerminal,
+  messageOf,
+  roleInShippedUnit,
+  startFreezeWatcher,
+  UsageError,
+} from '@conclave/core'
 import { readServerOptions } from './config/command-line.ts'
 import { EmbeddedServer } from './embedded-server.ts'
 import type { ServerOptions } from './server-options.ts'
@@ -70,6 +78,8 @@ async function main(): Promise<void> {
   try {
     const server = await EmbeddedServer.start(await readOptions(process.argv.slice(2)))
     for (const signal of ['SIGTERM', 'SIGINT'] as const) process.once(signal, () => void server.close())
+    // The unit's agent starts a new server when this one has died.
+    if (roleInShippedUnit() === 'descendant') startFreezeWatcher({ what: 'the embedded server' })
     const { host, port } = server.endpoint
     process.stdout.write(JSON.stringify({ event: 'listening', host, port, pid: process.pid }) + '\n')
     await server.closed

@@ -17,6 +17,7 @@ import { atStart, fallBack, locateForRestarts, orLastGood } from '../../input/st
 import { dashboardTrustOption } from '../../input/trust-option.ts'
 import { interruptSignal } from '../../interrupt.ts'
 import { addListenOptions, stablePortOf } from '../../input/listen-options.ts'
+import { restartIfFrozen } from '../../systemd/restart-if-frozen.ts'
 import { takeStartReport } from '../../systemd/start-report.ts'
 import { serveAgentProbes, type ProbeSlot } from './probes.ts'
 import { connectOf, type UpOptions } from './up-options.ts'
@@ -126,6 +127,7 @@ async function up(words: readonly string[], options: UpOptions, command: Command
     )
   const signal = interruptSignal()
   withholdOperatorVariables()
+  using _watcher = restartIfFrozen('the agent')
   const probes: ProbeSlot = { current: { isLive: () => true, isReady: () => false } }
   await using _probes = await serveAgentProbes(options, {
     isLive: () => signal.aborted || probes.current.isLive(),
