@@ -7,8 +7,8 @@ const TRIAL: Readiness = { state: 'trial' }
 const RECOVERING: Readiness = { state: 'recovering' }
 const UNREADY: Readiness = { state: 'unready', intervalMs: 100 }
 
-/** Each step is its time, the own readiness, the ready candidates as letters, and the expected effects. */
-type Step = readonly [number | 'drained', Readiness, string | undefined, string]
+/** Each step is its time, the own readiness, the ready candidates as letters, and the expected effects. A blocked replica adds its successors and the recent moves. */
+type Step = readonly [number | 'drained', Readiness, string | undefined, string, string?, number?]
 const LEADS: Step = [0, READY, 'ab', 'serve']
 
 test.each<[string, ...Step[]]>([
@@ -74,15 +74,49 @@ test.each<[string, ...Step[]]>([
     [500, RECOVERING, 'a', ''],
     [600, UNREADY, 'a', 'drain'],
   ],
+  [
+    'a blocked winner passes the lead on',
+    [0, READY, undefined, '', ''],
+    [1, READY, 'ab', 'handOver b', 'b', 3],
+  ],
+  ['a blocked winner without a successor leads', [0, READY, 'ab', 'serve', ''], [900, READY, 'ab', '', '']],
+  [
+    'a blocked leader hands over to a candidate that its callers reach',
+    LEADS,
+    [10, READY, 'ab', 'countMove drain', 'b'],
+    ['drained', READY, 'ab', 'handOver b', 'b'],
+  ],
+  [
+    'repeated moves back off',
+    LEADS,
+    [10, READY, 'ab', 'wakeAt 20010', 'b', 2],
+    [20_009, READY, 'ab', 'wakeAt 20010', 'b', 2],
+    [20_010, READY, 'ab', 'countMove drain', 'b', 2],
+  ],
+  [
+    'a repair restarts the pause',
+    LEADS,
+    [10, READY, 'a', 'wakeAt 10010', 'a', 1],
+    [20, READY, 'a', ''],
+    [10_010, READY, 'a', 'wakeAt 20010', 'a', 1],
+  ],
+  [
+    'the backoff does not hold an unready leader',
+    LEADS,
+    [10, UNREADY, 'ab', 'wakeAt 110', 'b', 1],
+    [110, UNREADY, 'ab', 'drain', 'b', 1],
+    ['drained', UNREADY, 'ab', 'handOver b', 'b', 1],
+  ],
 ])('handover - %s', (_, ...steps) => {
   const machine = new HandoverMachine()
-  const effects = steps.map(([time, readiness, candidates]) =>
+  const effects = steps.map(([time, readiness, candidates, , successors, recentMoves = 0]) =>
     machine
       .step({
         type: time === 'drained' ? time : 'changed',
         nowMs: time === 'drained' ? 1_000 : time,
         readiness,
         readyCandidates: candidates?.split(''),
+        blocked: successors === undefined ? undefined : { successors: successors.split(''), recentMoves },
       })
       .flatMap(effect => Object.values(effect))
       .join(' '),

@@ -111,8 +111,10 @@ export class Replicas {
 
   /** A replica that started offline counts too, because it answers 503 on some routes until it has connected. */
   #reportConnection(): void {
-    const isConnected = this.#hasServers && !this.table.ready.some(({ reports }) => reports.awaitsCluster)
-    this.#options.stablePort()?.setConnected?.(isConnected)
+    const { ready } = this.table
+    const isConnected = this.#hasServers && !ready.some(({ reports }) => reports.awaitsCluster)
+    const isCutOff = ready.some(({ reports }) => reports.isCutOff)
+    this.#options.stablePort()?.setConnected?.(isConnected, isCutOff)
   }
 
   tell({ id }: ReplicaView, event: ReplicaEvent): void {

@@ -26,6 +26,7 @@ export class ProblemReporter implements CallObserver {
   readonly #leadRecord: OwnRecord
   readonly #callsRecord: OwnRecord
   readonly #closing = new AbortController()
+  readonly #doubtListeners = new Set<() => void>()
   #ticking: Timer | undefined
 
   constructor(zk: ZooKeeper, servicePath: string) {
@@ -40,6 +41,16 @@ export class ProblemReporter implements CallObserver {
       this.#closing.abort()
       this.#ticking?.cancel()
     })
+  }
+
+  get hasDoubt(): boolean {
+    return this.#machine.hasDoubt
+  }
+
+  /** Calls the listener after each failed probe. Returns a function that removes the listener. */
+  onDoubt(listener: () => void): () => void {
+    this.#doubtListeners.add(listener)
+    return () => void this.#doubtListeners.delete(listener)
   }
 
   onCall(address: Address): void {
@@ -91,6 +102,7 @@ export class ProblemReporter implements CallObserver {
       () => undefined,
     )
     this.#step({ type: 'probed', probe, error, nowMs: this.#zk.platform.clock.nowMs() })
+    if (error !== undefined) for (const listener of this.#doubtListeners) listener()
   }
 }
 

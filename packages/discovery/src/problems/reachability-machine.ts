@@ -11,7 +11,7 @@ export const MIN_OUTAGE_MS = 10_000
 /** Servers expire a session up to one tick after its timeout. */
 export const EXPIRY_MARGIN_MS = 3_000
 /** A pause of this process fails one probe, and must not count as an outage. */
-const MIN_FAILED_PROBES = 3
+export const MIN_FAILED_PROBES = 3
 export const MAX_SUSPECTS = 100
 
 export interface Callee {
@@ -61,6 +61,11 @@ export class ReachabilityMachine {
   /** An idle machine needs no ticks. */
   get isIdle(): boolean {
     return this.#suspects.size === 0
+  }
+
+  /** Whether a listed address has failed its last probe. */
+  get hasDoubt(): boolean {
+    return [...this.#suspects.values()].some(({ failing }) => failing !== undefined)
   }
 
   step(event: ReachabilityEvent): ReachabilityEffect[] {

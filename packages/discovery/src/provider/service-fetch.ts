@@ -28,6 +28,8 @@ export interface RequestContext {
    * shows that an open connection leads to a dead machine.
    */
   readonly watchUnreachable: (instance: ServiceInstance) => () => boolean
+  /** Whether the witness of this machine cannot connect to the instance. */
+  readonly isBlocked?: ((instance: ServiceInstance) => boolean) | undefined
 }
 
 /** One instance's part of `Service.fetchAll`: a response with any status, or the reason why there is none. */
@@ -39,14 +41,12 @@ export type InstanceResponse = { readonly instance: ServiceInstance } & (
 /** Bad Gateway, Service Unavailable and Gateway Timeout: another instance may do better. */
 const FAILURE_STATUSES = new Set([502, 503, 504])
 
-/** How long a trial waits for its connection, instead of the 10 s of Node.js. It allows for one lost SYN. */
+/** How long a trial, or a call to a blocked instance, waits for its connection instead of the 10 s of Node.js. It allows for one lost SYN. */
 const TRIAL_CONNECT_TIMEOUT_MS = 1_500
 
 /** Sends a request to an instance. After a failure, retries on other instances as long as a retry is safe. */
-export async function fetchFromService(
-  { serviceName, provider, pick, isLost, holdTrial, reportUnresponsive, watchUnreachable }: RequestContext,
-  request: ServiceRequest,
-): Promise<Response> {
+export async function fetchFromService(context: RequestContext, request: ServiceRequest): Promise<Response> {
+  const { serviceName, provider, pick, isLost, holdTrial, reportUnresponsive, watchUnreachable } = context
   const tried = new Set<string>()
   // Other libraries announce no departure, so a lost instance may still answer. Without an alternative, the request waits.
   const hasAlternative = (): boolean => request.mayRepeat && provider.current.some(({ id }) => !tried.has(id))
@@ -58,9 +58,11 @@ export async function fetchFromService(
     tried.add(instance.id)
     attempt?.response?.body?.cancel().catch(() => {})
     const isUnreachable = watchUnreachable(instance)
-    const shouldMove = (): boolean => (isLost(instance) || isUnreachable()) && hasAlternative()
+    const isBlocked = (): boolean => context.isBlocked?.(instance) === true
+    const shouldMove = (): boolean => (isLost(instance) || isUnreachable() || isBlocked()) && hasAlternative()
     const endTrial = holdTrial(instance)
-    const connectTimeoutMs = endTrial !== undefined && hasAlternative() ? TRIAL_CONNECT_TIMEOUT_MS : undefined
+    const isDoubtful = endTrial !== undefined || isBlocked()
+    const connectTimeoutMs = isDoubtful && hasAlternative() ? TRIAL_CONNECT_TIMEOUT_MS : undefined
     try {
       attempt = await request.send(instance, shouldMove, connectTimeoutMs)
     } finally {
@@ -82,13 +84,14 @@ export async function fetchFromService(
 
 /** Sends a request once to each instance. */
 export function fetchFromAll(
-  { serviceName, isLost, reportUnresponsive }: RequestContext,
+  { serviceName, isLost, isBlocked, reportUnresponsive }: RequestContext,
   request: ServiceRequest,
   instances: readonly ServiceInstance[],
 ): Promise<InstanceResponse[]> {
   return Promise.all(
     instances.map(async (instance): Promise<InstanceResponse> => {
-      const attempt = await request.send(instance, () => isLost(instance))
+      const connectTimeoutMs = isBlocked?.(instance) ? TRIAL_CONNECT_TIMEOUT_MS : undefined
+      const attempt = await request.send(instance, () => isLost(instance), connectTimeoutMs)
       if (attempt.response !== undefined) return { instance, response: attempt.response }
       if (attempt.fault !== 'response') reportUnresponsive(instance, attempt.error)
       const what = `the instance ${instance.id} of ${serviceName}`

@@ -3,6 +3,7 @@
 import { shutdownOf, type ZooKeeper } from '@conclave/client'
 import { ClosedError, codeOf, orAborted, sleep } from '@conclave/core'
 import type { Address } from '../provider/service-request.ts'
+import type { ReachSurvey } from '../reach/reach-survey.ts'
 import type { OwnReadiness } from './own-readiness.ts'
 
 /** The registered instance of this process. */
@@ -10,6 +11,8 @@ export interface Candidacy {
   readonly address: Address & { readonly id: string }
   readonly noticeMs: number
   readonly readiness: OwnReadiness
+  /** Absent if probes would prove nothing. */
+  readonly survey?: ReachSurvey | undefined
 }
 
 /** Returns `false` if the call has nothing left to do. Throws `ClosedError`. */

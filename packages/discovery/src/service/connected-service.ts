@@ -3,6 +3,7 @@ import { checkDuration, outsideRequests, sheddable, type ZooKeeper } from '@conc
 import {
   checkOptions,
   ClosedError,
+  isLoopback,
   isRecord,
   orAborted,
   TimeoutError,
@@ -23,7 +24,8 @@ import {
   type RequestContext,
 } from '../provider/service-fetch.ts'
 import { requestContextOf } from '../provider/service-provider.ts'
-import { ServiceRequest } from '../provider/service-request.ts'
+import { ServiceRequest, type Address } from '../provider/service-request.ts'
+import { ReachSurvey } from '../reach/reach-survey.ts'
 import type { Registration } from '../registration.ts'
 import { PROVIDER_OPTIONS, ServiceRegistry, standInsPath } from '../service-registry.ts'
 import { checkKey } from '../shards/shard-key.ts'
@@ -43,6 +45,7 @@ import { explainShutdown } from './explain-shutdown.ts'
 import { LeaderRoute } from './leader-route.ts'
 import { withOutageProbes } from './outage-probes.ts'
 import { OwnReadiness } from './own-readiness.ts'
+import type { ServicePaths } from './ready-candidates.ts'
 import { addressOfServer } from './server-address.ts'
 import { ServiceLeader } from './service-leader.ts'
 import type {
@@ -87,6 +90,7 @@ export class ConnectedService implements StreamingService {
   readonly name: string
   readonly #zk: ZooKeeper
   readonly #options: Omit<ServiceOptions, 'format' | 'prefetch' | 'transport'>
+  readonly #paths: ServicePaths
   readonly #registry: ServiceRegistry
   readonly #leader: ServiceLeader
   readonly #route: LeaderRoute
@@ -112,7 +116,8 @@ export class ConnectedService implements StreamingService {
     this.#zk = zk
     this.#options = providerOptions
     this.#registry = new ServiceRegistry(zk, basePath, { format })
-    this.#leader = new ServiceLeader(zk, { election, instances: path }, this.name)
+    this.#paths = { election, instances: path }
+    this.#leader = new ServiceLeader(zk, this.#paths, this.name)
     this.#route = new LeaderRoute(zk, election, this.name)
     this.#shardPaths = shardPathsOf(serviceNameOf(path))
     this.#shardRoute = new ShardRoute(zk, this.#shardPaths, this.name)
@@ -143,7 +148,9 @@ export class ConnectedService implements StreamingService {
       { server: draining, noticeMs, listWhileStarting, signal, timeoutMs },
     )
     const readiness = new OwnReadiness(registration, description.health)
-    this.#leader.candidacy = { address: registration.instance, noticeMs, readiness }
+    this.#leader.candidacy?.survey?.close()
+    const survey = this.#startSurvey(registration.instance)
+    this.#leader.candidacy = { address: registration.instance, noticeMs, readiness, survey }
     return registration
   }
 
@@ -254,6 +261,14 @@ export class ConnectedService implements StreamingService {
     return this.#leader.admit(work)
   }
 
+  /** A loopback address names no machine, and a custom fetch may reach the instances through a proxy. */
+  #startSurvey(own: Address): ReachSurvey | undefined {
+    if (isLoopback(own.address) || this.#options.fetch !== undefined) return undefined
+    const survey = new ReachSurvey(this.#zk, this.#paths, own, this.#problems)
+    survey.start()
+    return survey
+  }
+
   /** The deadline ends with this call. It cuts a response body only with `coversBodies`. */
   async #send<Result>(
     path: string,
@@ -308,7 +323,13 @@ export class ConnectedService implements StreamingService {
   async #startProvider(): Promise<RequestContext> {
     const provider = this.#registry.provider(this.name, this.#options)
     await provider.start()
-    const context = requestContextOf(provider)
+    const context: RequestContext = {
+      ...requestContextOf(provider),
+      isBlocked: instance => {
+        const survey = this.#leader.candidacy?.survey
+        return survey?.map.cannotReach(survey.own.address, instance) === true
+      },
+    }
     // Skip the probes for a custom fetch, which may reach the instances through a proxy.
     this.#loaded = this.#options.fetch === undefined ? withOutageProbes(this.#zk, context) : context
     return this.#loaded

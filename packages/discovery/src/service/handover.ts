@@ -1,9 +1,10 @@
 import type { ZooKeeper } from '@conclave/client'
 import { deferred, type Timer } from '@conclave/core'
 import { wasNamed, type Leadership } from '@conclave/recipes'
+import type { ReachSurvey } from '../reach/reach-survey.ts'
 import { HandoverMachine, type HandoverEffect, type HandoverEvent } from './handover-machine.ts'
 import type { OwnReadiness } from './own-readiness.ts'
-import { ReadyCandidates, type ServicePaths } from './ready-candidates.ts'
+import { ReadyCandidates, type ReadyCandidate, type ServicePaths } from './ready-candidates.ts'
 import type { Term } from './term.ts'
 
 /** A candidate that lives takes its place within a few round trips. The service has no leader during this wait. */
@@ -13,6 +14,7 @@ export interface HandoverContext {
   readonly zk: ZooKeeper
   readonly paths: ServicePaths
   readonly readiness: OwnReadiness
+  readonly survey: ReachSurvey | undefined
   readonly drainTimeoutMs: number
   /** Aborts when the campaign stops. */
   readonly stopping: AbortSignal
@@ -23,7 +25,7 @@ export interface HandoverContext {
  * released and the term has finished, so that the work never runs twice at once in this process.
  */
 export async function serveUntilHandover(
-  { zk, paths, readiness, drainTimeoutMs, stopping }: HandoverContext,
+  { zk, paths, readiness, survey, drainTimeoutMs, stopping }: HandoverContext,
   term: Term,
   serve: () => Promise<void>,
 ): Promise<void> {
@@ -55,6 +57,8 @@ export async function serveUntilHandover(
         isDraining = true
         void term.drain(drainTimeoutMs).then(() => step('drained'))
         return
+      case 'countMove':
+        return survey?.countMove()
       case 'handOver':
         return decide(effect.to)
       case 'resign':
@@ -70,7 +74,7 @@ export async function serveUntilHandover(
       type,
       nowMs: clock.nowMs(),
       readiness: readiness.current,
-      readyCandidates: candidates.paths,
+      ...rankCandidates(candidates.current, survey),
     }
     for (const effect of machine.step(event)) run(effect)
   }
@@ -80,6 +84,7 @@ export async function serveUntilHandover(
   }
 
   const offReadiness = readiness.onChange(onChange)
+  const offSurvey = survey?.onChange(onChange)
   const onLeaseEnded = (): void => decide()
   stopping.addEventListener('abort', onStop)
   leadership.signal.addEventListener('abort', onLeaseEnded)
@@ -88,11 +93,25 @@ export async function serveUntilHandover(
   const to = await successor.promise
   timer?.cancel()
   offReadiness()
+  offSurvey?.()
   stopping.removeEventListener('abort', onStop)
   if (to !== undefined) await handOver(leadership, to)
   // Overdue work must not hold the lead back.
   if (isDraining) leadership.release().catch(() => {})
   await serving
+}
+
+/** A blocked candidate is no better than a reachable leader, however unready that leader is. */
+function rankCandidates(
+  ready: readonly ReadyCandidate[] | undefined,
+  survey: ReachSurvey | undefined,
+): Pick<HandoverEvent, 'readyCandidates' | 'blocked'> {
+  const pathsWhere = (fits: (candidate: ReadyCandidate) => boolean): string[] | undefined =>
+    ready?.filter(fits).map(({ path }) => path)
+  if (survey?.map.isBlocked(survey.own) !== true)
+    return { readyCandidates: pathsWhere(({ address }) => survey?.map.isBlocked(address) !== true) }
+  const successors = pathsWhere(({ address }) => survey.map.isBetter(address, survey.own)) ?? []
+  return { readyCandidates: pathsWhere(() => true), blocked: { successors, recentMoves: survey.recentMoves } }
 }
 
 /** If the candidate has gone, the next in line wins, and passes the lead on unless it is ready. */

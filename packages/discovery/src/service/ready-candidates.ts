@@ -1,11 +1,17 @@
 import type { ZooKeeper } from '@conclave/client'
 import { LeaderElection, type Candidate } from '@conclave/recipes'
 import { WatchedInstances } from '../cache/watched-instances.ts'
+import type { Address } from '../provider/service-request.ts'
 import { decodeAddress, encodeAddress, isMarkedUnready } from './leader-address.ts'
 
 export interface ServicePaths {
   readonly election: string
   readonly instances: string
+}
+
+export interface ReadyCandidate {
+  readonly path: string
+  readonly address: Address
 }
 
 /** Follows which candidates wait behind a leader and are ready. It keeps its watches until `signal` aborts. */
@@ -22,17 +28,15 @@ export class ReadyCandidates {
     this.#ownPath = ownPath
   }
 
-  /** Their paths, or `undefined` while they are unknown. Without a server, they are unknown. */
-  get paths(): readonly string[] | undefined {
+  /** `undefined` while they are unknown. Without a server, they are unknown. */
+  get current(): readonly ReadyCandidate[] | undefined {
     if (this.#zk.state !== 'connected' || !this.#isListKnown) return undefined
     const listed = new Set(this.#listed.values())
-    return this.#candidates
-      ?.filter(({ path, data }) => {
-        const address = decodeAddress(data)
-        if (path === this.#ownPath || address === undefined) return false
-        return listed.has(encodeAddress(address)) && !isMarkedUnready(data)
-      })
-      .map(({ path }) => path)
+    return this.#candidates?.flatMap(({ path, data }) => {
+      const address = decodeAddress(data)
+      if (path === this.#ownPath || address === undefined) return []
+      return listed.has(encodeAddress(address)) && !isMarkedUnready(data) ? { path, address } : []
+    })
   }
 
   /** Whatever this client may not read counts as empty, so the leader stays. */

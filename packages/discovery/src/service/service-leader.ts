@@ -44,7 +44,7 @@ export class ServiceLeader {
       throw new UsageError(
         `await register before lead, because the callers of ${this.#name} need its leader's address`,
       )
-    const { address, noticeMs, readiness } = this.candidacy
+    const { address, noticeMs, readiness, survey } = this.candidacy
     const shutdown = shutdownOf(this.#zk)
     const { clock } = shutdown.settings
     const { signal, preferReady = false, drainTimeoutMs = shutdown.settings.drainTimeoutMs } = options
@@ -64,6 +64,7 @@ export class ServiceLeader {
       zk: this.#zk,
       paths: this.#paths,
       readiness,
+      survey,
       drainTimeoutMs,
       stopping: stopping.signal,
     }

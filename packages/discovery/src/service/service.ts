@@ -43,7 +43,8 @@ export interface ServiceLeadOptions {
   readonly drainTimeoutMs?: number | undefined
   /**
    * Whether this replica leads only while it is ready, or no other candidate is. It is unready while the health check of
-   * `register` or the `--check` of its agent fails. A leader then hands over after one check interval. Default `false`.
+   * `register` or the `--check` of its agent fails. A leader then hands over after one check interval. It also hands over
+   * if replicas on two other machines cannot connect to it, but reach a ready candidate. Default `false`.
    */
   readonly preferReady?: boolean | undefined
 }

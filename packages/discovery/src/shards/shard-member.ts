@@ -12,6 +12,9 @@ const LOADS_DELAY_MS = 50
 /** A check that loads have made fail gets this many intervals after the last load to pass again. An agent may need two successes. */
 export const RECOVERY_INTERVALS = 3
 
+/** Stands in for the check interval of a withdrawn member. Within it, the other blocked members withdraw too. */
+const WITHDRAWN = { state: 'unready', intervalMs: 2_000 } as const
+
 type Loads = Pick<MemberRecord, 'failing' | 'slowestLoadMs' | 'quota'>
 
 export interface ShardMemberOptions {
@@ -37,6 +40,7 @@ export class ShardMember {
   #settling: Timer | undefined
   #isSettled = false
   #isLeaving = false
+  #isWithdrawn = false
   #successor: string | undefined
   /** Set if the agent wants this replica to get its share before it has settled. */
   #isSummoned = false
@@ -90,6 +94,13 @@ export class ShardMember {
     })
   }
 
+  /** See `BlockedMemberMachine`. */
+  setWithdrawn(isWithdrawn: boolean): void {
+    if (isWithdrawn === this.#isWithdrawn) return
+    this.#isWithdrawn = isWithdrawn
+    this.#publish()
+  }
+
   /** Asks the writer to move all shards away. The znode stays, so that callers keep waiting for the admitted requests. */
   leave(): void {
     this.#isLeaving = true
@@ -116,10 +127,11 @@ export class ShardMember {
   }
 
   #publish(): void {
-    const health = this.#health
+    const checked = this.#health
+    const health = this.#isWithdrawn && checked.state === 'ready' ? WITHDRAWN : checked
     if (health.state !== 'ready') this.#unsettle()
     else if (this.#zk.state === 'connected') this.#settling ??= this.#settleLater()
-    this.#noteBusy(health)
+    this.#noteBusy(checked)
     const data = encodeMember({
       process: processName(),
       address: this.#candidacy.address,

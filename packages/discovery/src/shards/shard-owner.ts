@@ -18,7 +18,7 @@ import type {
   StreamingShards,
 } from './shards.ts'
 
-const OPTIONS: OptionNames<ShardServeOptions> = { signal: true, drainTimeoutMs: true }
+const OPTIONS: OptionNames<ShardServeOptions> = { signal: true, drainTimeoutMs: true, preferReachable: true }
 
 export interface ShardOwnerOptions<State> extends ShardOptions<State> {
   readonly paths: ShardPaths
@@ -68,6 +68,8 @@ export class ShardOwner<State> implements StreamingShards<State> {
   async serve(options: ShardServeOptions = {}): Promise<void> {
     checkOptions('serve', options, OPTIONS)
     checkDuration('drainTimeoutMs', options.drainTimeoutMs)
+    const { preferReachable = false } = options
+    if (typeof preferReachable !== 'boolean') throw new UsageError('preferReachable must be true or false')
     const zk = this.#zk
     const { serviceName } = this.#options
     const { signal, drainTimeoutMs = shutdownOf(zk).settings.drainTimeoutMs } = options
@@ -78,7 +80,7 @@ export class ShardOwner<State> implements StreamingShards<State> {
       )
     if (!mayStart(zk, serviceName, signal)) return
     if (this.isServing) throw new UsageError(`this connection already serves the shards of ${serviceName}`)
-    const tenure = new ShardTenure({ ...this.#options, zk, candidacy, drainTimeoutMs })
+    const tenure = new ShardTenure({ ...this.#options, zk, candidacy, drainTimeoutMs, preferReachable })
     const running = outsideRequests(() => tenure.run())
     const stop = (): boolean => {
       const hadShards = tenure.slots.size > 0

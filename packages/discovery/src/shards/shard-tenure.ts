@@ -10,6 +10,7 @@ import {
 } from '@conclave/core'
 import { PartitionMember, uniqueMemberName } from '@conclave/recipes'
 import { nameOf, type Candidacy } from '../service/candidacy.ts'
+import { BlockedMember } from './blocked-member.ts'
 import { LOAD_WINDOW } from './load-queue-machine.ts'
 import { LoadQueue } from './load-queue.ts'
 import { ShardMapReader, type ShardMap } from './shard-map.ts'
@@ -26,6 +27,7 @@ export interface TenureOptions<State>
   readonly count: number
   readonly candidacy: Candidacy
   readonly drainTimeoutMs: number
+  readonly preferReachable: boolean
 }
 
 /** One call of `Shards.serve`. It follows the assignment, keeps a slot for each own shard, and tells the agent how they load. */
@@ -34,6 +36,7 @@ export class ShardTenure<State> {
   readonly #options: TenureOptions<State>
   readonly #name: string
   readonly #member: ShardMember
+  readonly #blocked: BlockedMember | undefined
   readonly #locks: PartitionMember
   readonly #slotContext: SlotContext<State>
   readonly #stopping = new AbortController()
@@ -64,6 +67,10 @@ export class ShardTenure<State> {
       prepare: () => this.#prepare(),
       busyUntilMs: () => queue.busyUntilMs,
     })
+    if (options.preferReachable && candidacy.survey !== undefined)
+      this.#blocked = new BlockedMember(zk.platform.clock, candidacy.survey, name, isWithdrawn =>
+        this.#member.setWithdrawn(isWithdrawn),
+      )
     this.#locks = new PartitionMember(zk, paths.folder, {
       name,
       drainTimeoutMs,
@@ -118,6 +125,7 @@ export class ShardTenure<State> {
 
   stop(): void {
     this.#stopping.abort()
+    this.#blocked?.close()
     this.#member.leave()
     for (const slot of this.slots.values()) slot.onMoved()
     this.slots.clear()
@@ -165,6 +173,7 @@ export class ShardTenure<State> {
       this.#slowestMs.seen = Math.max(this.#slowestMs.seen, slowestLoadMs)
     for (const [, slot] of moved) slot.onMoved()
     this.#locks.obey(owners)
+    this.#blocked?.update(map)
     this.#report()
   }
 

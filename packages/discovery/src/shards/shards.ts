@@ -72,6 +72,11 @@ export interface ShardServeOptions {
    * Default: the connection's `drainTimeoutMs`.
    */
   readonly drainTimeoutMs?: number | undefined
+  /**
+   * Whether this replica gives up its shards while replicas on two other machines cannot connect to it, but reach another ready
+   * replica. Default `false`.
+   */
+  readonly preferReachable?: boolean | undefined
 }
 
 /** The shards of a service, as one of its replicas sees them. */

@@ -14,6 +14,8 @@ interface Thread {
   pid?: number
   /** The paths of the elections that it leads. */
   readonly elections: Set<string>
+  /** The paths of the elections whose leaders this machine cannot reach. */
+  readonly cutOffFrom: Set<string>
   readonly candidacies: Map<string, CandidateReport>
   readonly instances: Map<string, InstanceReport>
   readonly shards: Map<string, ShardsReport>
@@ -55,6 +57,11 @@ export class ReplicaReports {
   /** The paths of the user's elections that the replica leads. */
   get leads(): readonly string[] {
     return [...new Set([...this.#threads.values()].flatMap(({ elections }) => [...elections]))]
+  }
+
+  /** Whether this machine cannot reach the leader of one of the replica's services, although another machine can. */
+  get isCutOff(): boolean {
+    return [...this.#threads.values()].some(({ cutOffFrom }) => cutOffFrom.size > 0)
   }
 
   /** The processes that have opened a session, and still run. */
@@ -116,6 +123,10 @@ export class ReplicaReports {
         if (report.isLeading) this.#threadOf(sender).elections.add(report.election)
         else this.#threadOf(sender).elections.delete(report.election)
         return
+      case 'cutOff':
+        if (report.isCutOff) this.#threadOf(sender).cutOffFrom.add(report.election)
+        else this.#threadOf(sender).cutOffFrom.delete(report.election)
+        return
       case 'candidate':
         this.#threadOf(sender).candidacies.set(report.election, report)
         return
@@ -155,6 +166,7 @@ export class ReplicaReports {
   #threadOf(sender: Sender): Thread {
     const thread = this.#threads.get(sender) ?? {
       elections: new Set(),
+      cutOffFrom: new Set(),
       candidacies: new Map(),
       instances: new Map(),
       shards: new Map(),

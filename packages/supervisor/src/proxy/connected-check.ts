@@ -5,6 +5,7 @@ import { NO_HEALTHY_REPLICA } from './forwarded-request.ts'
 /** Answers a load balancer's check at `connectedPath`. It asks no replica, so a full port still passes. */
 export class ConnectedCheck {
   isConnected: boolean = false
+  isCutOff: boolean = false
   readonly #path: string | undefined
   readonly #backends: Backends
 
@@ -26,6 +27,7 @@ export class ConnectedCheck {
 
   get #problem(): string | undefined {
     if (!this.isConnected) return 'no coordination server can be reached'
+    if (this.isCutOff) return "this host cannot reach the service's leader"
     return this.#backends.hasHealthy ? undefined : NO_HEALTHY_REPLICA
   }
 }

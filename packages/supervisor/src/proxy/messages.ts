@@ -18,7 +18,7 @@ export type ToProxy =
       readonly replicas: readonly Endpoint[]
       readonly standby?: Endpoint | undefined
     }
-  | { readonly type: 'connection'; readonly isConnected: boolean }
+  | { readonly type: 'connection'; readonly isConnected: boolean; readonly isCutOff: boolean }
   | { readonly type: 'drain'; readonly id: number; readonly port: number; readonly keepsStreams: boolean }
   | { readonly type: 'listen' }
   | { readonly type: 'stopListening'; readonly id: number }

@@ -41,7 +41,7 @@ class PortHandle implements StablePort, ThreadUser {
   readonly #crowdedPorts = new Set<number>()
   #nextId = 0
   #routes: ToProxy = { type: 'route', replicas: [] }
-  #connection: ToProxy = { type: 'connection', isConnected: false }
+  #connection: ToProxy = { type: 'connection', isConnected: false, isCutOff: false }
   /** Set until the first bind succeeds. */
   #opening:
     | { resolve(): void; reject(error: unknown): void; onBlocked: ((problem: string) => void) | undefined }
@@ -69,8 +69,8 @@ class PortHandle implements StablePort, ThreadUser {
     this.#routes = routes
   }
 
-  setConnected(isConnected: boolean): void {
-    const connection: ToProxy = { type: 'connection', isConnected }
+  setConnected(isConnected: boolean, isCutOff: boolean = false): void {
+    const connection: ToProxy = { type: 'connection', isConnected, isCutOff }
     if (!isDeepStrictEqual(connection, this.#connection)) this.#send(connection)
     this.#connection = connection
   }

@@ -80,6 +80,7 @@ export function servePort(
         return route(message.replicas, message.standby)
       case 'connection':
         check.isConnected = message.isConnected
+        check.isCutOff = message.isCutOff
         return
       case 'drain':
         void backends

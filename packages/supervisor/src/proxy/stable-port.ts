@@ -24,7 +24,8 @@ export interface StablePortOptions {
   readonly idleTimeoutMs?: number | undefined
   /**
    * A path for a load balancer's check, such as `/connected`. The port answers it with 200 while the agent reaches its servers
-   * and has a healthy replica, and otherwise with 503. The port then also refuses connections until the first replica is ready,
+   * and has a healthy replica, and otherwise with 503. It also answers 503 while this host cannot reach the leader of its
+   * service, although another host can. The port then also refuses connections until the first replica is ready,
    * so that the balancer tries another host. Default: every path goes to the replicas.
    */
   readonly connectedPath?: string | undefined
@@ -36,8 +37,8 @@ export interface StablePortOptions {
 export interface StablePort {
   /** Sends new requests only to these replicas. `standby` gets a retry that none of them can take. */
   route(replicas: readonly Endpoint[], standby?: Endpoint): void
-  /** Says whether the agent and its ready replicas reach the servers. See `connectedPath`. */
-  setConnected?(isConnected: boolean): void
+  /** Says whether the agent and its ready replicas reach the servers, and whether this host is cut off from their leader. See `connectedPath`. */
+  setConnected?(isConnected: boolean, isCutOff?: boolean): void
   /** Resolves when the replica on this port has no open request, or only streams with `keepsStreams`. Take the replica out of the routes first. */
   drain(port: number, keepsStreams?: boolean): Promise<void>
   /**

@@ -69,6 +69,8 @@ test('stable port - connectedPath passes only with servers and a replica, also i
   stablePort.route([replica])
   await answers('/connected/users', '200 replica')
   await answers('/connected', '503 no coordination server')
+  stablePort.setConnected!(true, true)
+  await answers('/connected', "503 this host cannot reach the service's leader")
   stablePort.setConnected!(true)
   await answers('/connected?from=balancer', '200 connected')
   await threads[0]!.terminate()

@@ -37,7 +37,7 @@ export function addListenOptions(command: Command): Command {
     )
     .option(
       '--connected-path <path>',
-      "with --listen: answer a load balancer's check at this path, with 503 while this host has no hub or no healthy replica",
+      "with --listen: answer a load balancer's check at this path, with 503 while this host has no hub or no healthy replica, or is cut off from its service's leader",
       parsePath,
     )
 }

@@ -107,6 +107,8 @@ export type ReplicaReport =
   /** The candidacy has ended. `error` has the name and the code of a rejection, but not its message, which may be secret. */
   | { readonly type: 'resigned'; readonly election: string; readonly error?: string | undefined }
   | { readonly type: 'handOverFailed'; readonly election: string }
+  /** The sender's machine cannot connect to the leader of its service, although another machine can. */
+  | { readonly type: 'cutOff'; readonly election: string; readonly isCutOff: boolean }
   /** The program has called `shards`, so `serve` should follow. */
   | { readonly type: 'shardsDeclared'; readonly path: string }
   | ShardsReport
