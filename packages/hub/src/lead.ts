@@ -59,6 +59,7 @@ export async function lead(
       isPeer: server.isPeer,
       limits: server.limits,
       isMemoryShort: () => server.shortage === 'memory',
+      memoryFill: () => server.memoryFill,
       memoryBytes: availableMemory(),
     },
   )

@@ -23,6 +23,8 @@ const COLLECTED_BYTES_PER_MS = 1 << 20
 /** The pause between two forced collections, as a multiple of their duration. */
 const PAUSES = { shrunk: 4, roomy: 20, short: 200 }
 const SHRUNK_SHARE = 0.9
+/** Above this fill, a shrinking tree causes a collection, so that a warning of the fill ends with its cause. */
+const HIGH_FILL = 0.75
 
 /** The size of the tree. */
 export interface Growing {
@@ -34,6 +36,8 @@ export interface MemoryWatchParts {
   readonly gauge: Pick<MemoryGauge, 'read' | 'collect'>
   readonly clock: Pick<Clock, 'nowMs'>
   readonly logger: Logger
+  /** See `Rationing.onMemoryFill`. */
+  readonly onFill?: ((fill: number) => void) | undefined
 }
 
 type Limit = 'heap' | 'alive' | 'resident'
@@ -54,6 +58,7 @@ export class MemoryWatch {
   #fullness: Fullness = 'roomy'
   /** The figures of the last full collection. */
   #collected = { atMs: -Infinity, aliveBytes: Infinity, treeBytes: 0 }
+  #fill = 0
   #nextSize = 0
   #nextDataBytes = 0
 
@@ -81,7 +86,8 @@ export class MemoryWatch {
     this.#nextSize = this.#tree.size + ZNODES_PER_LOOK
     this.#nextDataBytes = this.#tree.dataBytes + BYTES_PER_LOOK
     let use = gauge.read()
-    if (this.#limitsReached(use, use.allocatedBytes).length > 0 && this.#mayCollect(use)) {
+    const isStale = this.#fill > HIGH_FILL && this.#hasShrunk
+    if ((isStale || this.#limitsReached(use, use.allocatedBytes).length > 0) && this.#mayCollect(use)) {
       gauge.collect()
       use = this.#noteCollection()
     }
@@ -90,6 +96,10 @@ export class MemoryWatch {
     const wasRoomy = this.#fullness === 'roomy'
     this.#reached = this.#limitsReached(use, aliveBytes)
     const isRoomy = this.#reached.length === 0
+    const { alive, resident } = this.#loadsOf(use, aliveBytes)
+    // The heap counts only at its limit, because garbage fills it between two collections.
+    this.#fill = Math.max(alive, resident, isRoomy ? 0 : 1)
+    this.#parts.onFill?.(this.#fill)
     const hasReserve = aliveBytes <= RESERVE * this.#shares.alive * use.availableBytes
     this.#fullness = isRoomy ? 'roomy' : hasReserve ? 'nearly' : 'full'
     if (isRoomy === wasRoomy) return
@@ -98,9 +108,9 @@ export class MemoryWatch {
       logger.log('error', 'memory is nearly full: writes that need more are refused', { aliveBytes, ...use })
   }
 
-  #limitsReached(use: MemoryUse, aliveBytes: number): Limit[] {
+  #loadsOf(use: MemoryUse, aliveBytes: number): Record<Limit, number> {
     const aliveShare = aliveBytes / use.availableBytes
-    const loads = {
+    return {
       heap: use.heapBytes / use.heapLimitBytes / FULL_HEAP,
       alive: aliveShare / this.#shares.alive,
       // Objects on the heap cannot reuse the memory of freed buffers.
@@ -109,15 +119,22 @@ export class MemoryWatch {
         aliveShare / LITTLE_ALIVE,
       ),
     }
+  }
+
+  #limitsReached(use: MemoryUse, aliveBytes: number): Limit[] {
+    const loads = this.#loadsOf(use, aliveBytes)
     return (['heap', 'alive', 'resident'] as const).filter(
       limit => loads[limit] > (this.#reached.includes(limit) ? FREE_SHARE : 1),
     )
   }
 
+  get #hasShrunk(): boolean {
+    return treeBytesOf(this.#tree) < SHRUNK_SHARE * this.#collected.treeBytes
+  }
+
   #mayCollect({ heapBytes }: MemoryUse): boolean {
-    const { atMs, treeBytes } = this.#collected
-    const hasShrunk = treeBytesOf(this.#tree) < SHRUNK_SHARE * treeBytes
-    const pause = PAUSES[hasShrunk ? 'shrunk' : this.#fullness === 'roomy' ? 'roomy' : 'short']
+    const { atMs } = this.#collected
+    const pause = PAUSES[this.#hasShrunk ? 'shrunk' : this.#fullness === 'roomy' ? 'roomy' : 'short']
     return this.#parts.clock.nowMs() - atMs >= (pause * heapBytes) / COLLECTED_BYTES_PER_MS
   }
 

@@ -24,6 +24,8 @@ export interface Rationing {
   readonly memoryShares: MemoryShares
   /** Returns the reason for a refusal. */
   refusalOf(write: RationedWrite, memory: Fullness): string | undefined
+  /** Gets the used share of the nearest memory limit after each check. It is at least 1 while writes are refused. */
+  readonly onMemoryFill?: (fill: number) => void
   /** While this returns the free space of the disk, the server keeps only one snapshot, whatever `snapRetainCount` says. */
   freeBytesIfShort?(): number | undefined
 }

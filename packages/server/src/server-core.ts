@@ -122,6 +122,7 @@ export async function openCore(
   const { rationing = DEFAULT_RATIONING } = settings
   const memory = new MemoryWatch(state.tree, rationing.memoryShares, {
     gauge: memoryGauge,
+    onFill: rationing.onMemoryFill,
     clock: platform.clock,
     logger,
   })

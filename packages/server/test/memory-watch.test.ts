@@ -8,7 +8,7 @@ const logger = { log() {} }
 /** A watch in a machine of 1,000 MiB, whose figures the test sets in MiB. */
 function watched() {
   const tree = { size: 0, dataBytes: 0 }
-  const process = { heap: 10, alive: 10, garbage: 0, resident: 10, nowMs: 0, collections: 0 }
+  const process = { heap: 10, alive: 10, garbage: 0, resident: 10, nowMs: 0, collections: 0, fill: 0 }
   const read = (): MemoryUse => ({
     heapBytes: process.heap * MIB,
     heapLimitBytes: 100 * MIB,
@@ -17,7 +17,8 @@ function watched() {
     availableBytes: 1_000 * MIB,
   })
   const collect = () => void Object.assign(process, { garbage: 0, collections: process.collections + 1 })
-  const parts = { gauge: { read, collect }, clock: { nowMs: () => process.nowMs }, logger }
+  const onFill = (fill: number) => void (process.fill = fill)
+  const parts = { onFill, gauge: { read, collect }, clock: { nowMs: () => process.nowMs }, logger }
   const watch = new MemoryWatch(tree, { alive: 0.4, resident: 0.6 }, parts)
   const after = (ms: number, figures: Partial<typeof process> = {}) => {
     Object.assign(process, figures, { nowMs: process.nowMs + ms })
@@ -103,3 +104,13 @@ test.each([ArrayBuffer, SharedArrayBuffer])(
     expect(measure() - before).toBeLessThan(20)
   },
 )
+
+test('memory - the fill rises before a shortage, and falls with the data', () => {
+  const { tree, process, watch, after } = watched()
+  tree.dataBytes = 330 * MIB
+  expect([after(60_000, { alive: 340 }), process.fill]).toEqual(['roomy', expect.closeTo(0.85)])
+  watch.onCollected()
+  tree.dataBytes = 0
+  after(60_000, { alive: 10, garbage: 330 })
+  expect(process.fill).toBeCloseTo(0.025)
+})

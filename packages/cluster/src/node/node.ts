@@ -193,7 +193,7 @@ export class PeerMembership<Tasks> implements Membership<Tasks> {
       session: () => shareSession(zk.session),
       nodeSession: sessionOf(zk),
       officeToken: () => candidates.officeToken(),
-      role: () => ({ ...(this.#campaign?.report() ?? NO_OFFICE), hubs: this.cluster!.ownHub.view }),
+      role: () => this.cluster!.ownHub.complete(this.#campaign?.report() ?? NO_OFFICE),
     }
   }
 

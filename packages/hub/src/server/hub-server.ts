@@ -13,6 +13,8 @@ export interface HubServer {
   readonly isPeer?: HubServiceOptions['isPeer']
   /** Why the hub takes no new work. It must still admit its operators and workers, who can end the shortage. */
   readonly shortage: 'disk' | 'memory' | undefined
+  /** The used share of the memory at which the shortage begins. Absent if the backlog has a lower limit of its own. */
+  readonly memoryFill?: number
   /** Whether a majority of the servers takes writes. */
   readonly hasQuorum: boolean
   /** See `superuser.ts`. Absent for servers that others run. */

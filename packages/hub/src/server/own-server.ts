@@ -23,6 +23,7 @@ export async function startOwnServer({
   let accept!: HubServer['accept']
   const listen: Network['listen'] = (endpoint, onConnection) =>
     nodeNetwork.listen(endpoint, (accept = onConnection))
+  let memoryFill = 0
   const reserve = new DiskReserve(dataDir, logger)
   const refusalOf: Rationing['refusalOf'] = (write, memory) => {
     reserve.onWrite(write.bytes)
@@ -44,6 +45,7 @@ export async function startOwnServer({
     rationing: {
       memoryShares: memorySharesOf(availableMemory()),
       refusalOf,
+      onMemoryFill: fill => (memoryFill = fill),
       freeBytesIfShort: () => reserve.freeBytesIfShort,
     },
   })
@@ -52,6 +54,9 @@ export async function startOwnServer({
     client: { ...memoryClient(server.endpoint, dataDir, accept), sessionTimeoutMs: SESSION_MS },
     get shortage() {
       return reserve.fullness === 'roomy' ? server.shortage : 'disk'
+    },
+    get memoryFill() {
+      return memoryFill
     },
     hasQuorum: true,
     closed: server.closed,

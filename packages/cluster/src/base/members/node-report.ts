@@ -97,6 +97,17 @@ export interface NodeReport {
   readonly sickWorkers: readonly string[]
   /** Only from the leader, beside a node of 0.3.0 or after `conclave downgrade`: why such a node could not serve the queues. */
   readonly downgradeObstacles?: readonly string[] | undefined
+  /** Only from a leader that serves queues: how near all queues together are to the limit that refuses adds. Absent up to 0.9.0. */
+  readonly backlog?:
+    | {
+        /** The used share of the nearest limit. Adds wait from 1 on. */
+        readonly fill: number
+        /** The nearest limit: `maxBytes`, `maxTasks`, or the memory of a single hub. */
+        readonly limit: 'bytes' | 'tasks' | 'memory'
+        readonly maxBytes: number
+        readonly maxTasks: number
+      }
+    | undefined
   /** Only from the node of a hub: what that hub knows about all hubs. */
   readonly hubs?: HubsHealth | undefined
   /** Only from a leader that serves queues: what they keep in the cluster's store, without large values. */
@@ -118,6 +129,7 @@ export type RoleReport = Pick<
   | 'jobDemand'
   | 'sickWorkers'
   | 'stored'
+  | 'backlog'
   | 'downgradeObstacles'
   | 'hubs'
 >

@@ -13,6 +13,11 @@ export const HUB_ACCESS_PATH = '/conclave-hub'
 /** The id of the node that leads in a hub. @internal */
 export const HUB_NODE_ID = 'hub'
 
+/** Whether the node belongs to a hub. Such a node registers as a worker while another hub leads, but runs no tasks. @internal */
+export function isHubNode(nodeId: string): boolean {
+  return nodeId.split('@')[0] === HUB_NODE_ID
+}
+
 /** Whether the znode contains the keys of a cluster or a hub. Whoever knows a key can run code on the nodes. @internal */
 export function isClusterSecret(path: string): boolean {
   // The cluster may be below a chroot that this client does not use.

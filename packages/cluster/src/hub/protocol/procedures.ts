@@ -78,6 +78,8 @@ export interface Procedures {
   'schedules.list'(options?: ListSchedulesOptions): readonly ScheduleInfo[]
   'schedules.set'(name: string, definition: ScheduleDefinition, localZone: string): void
   'schedules.change'(command: (typeof SCHEDULE_COMMANDS)[number], name: string): unknown
+  /** Needs no seat, no cluster name, no server and no disk, so a sick hub still answers. Hubs up to 0.9.0 lack it. */
+  health(): { readonly cluster: string; readonly nodeId: string; readonly hubs: ClusterStatus['hubs'] }
   status(): ClusterStatus
   /** Yields the name and the value of each event of a `ClusterObserver`, and first the status. */
   observe(): void

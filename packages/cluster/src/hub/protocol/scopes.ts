@@ -17,6 +17,7 @@ export const PROCEDURE_NEEDS: Readonly<Record<ProcedureName, Need>> = {
   'queues.release': 'add',
   'value.put': 'add',
   observeLeader: 'figures',
+  health: 'read',
   status: 'read',
   observe: 'read',
   findSingleCopies: 'read',

@@ -49,6 +49,8 @@ export interface HubServiceOptions {
   readonly memoryBytes?: number | undefined
   /** Asked while `HubVisitor.whyFull` has a reason. The other shortage is that of the disk. Default: yes. */
   readonly isMemoryShort?: (() => boolean) | undefined
+  /** The used share of the memory at which the hub refuses new work. Default: unknown. */
+  readonly memoryFill?: (() => number | undefined) | undefined
   /** Whether other hubs can take over. */
   readonly hasPeers?: boolean | undefined
   /** Whether this is one of three hubs that run their own servers. See `PeerCopies`. */
@@ -97,6 +99,7 @@ export class HubService {
     this.#node = node
     this.#options = options
     node.cluster.ownHub.exists = true
+    node.cluster.ownHub.memoryFill = options.memoryFill
     this.#seats = new Seats(options, options.seatTimeoutMs)
     this.#resumable = new ResumableRequests(options.platform.clock)
     this.#budget = new RequestBudget(SHARES.requests * (options.memoryBytes ?? Infinity))
@@ -155,7 +158,7 @@ export class HubService {
       ...memberHandlers(source, this.#seats),
       ...valueHandlers(source, values),
       ...workHandlers(cluster, options.cron, values),
-      ...operatorHandlers({ cluster, options, spool, files: this }),
+      ...operatorHandlers({ cluster, options, spool, files: this, nodeId: this.#node.id }),
     }
     const network = await source.network.open()
     this.#links = new LeaderLinks(this.#node, source, network)

@@ -7,7 +7,7 @@ import { DirectRoute } from '../../queues/client/direct-route.ts'
 import type { QueueSource } from '../../queues/client/leader-connection.ts'
 import { MAX_BLOCK_IDS } from '../../queues/client/registration.ts'
 import { inputOwnerOf } from '../../storage/values/queued-owner.ts'
-import { HUB_NODE_ID, WORKERS_SERVICE } from '../../base/znodes/layout.ts'
+import { isHubNode, WORKERS_SERVICE } from '../../base/znodes/layout.ts'
 import { untilAnswered } from '../../base/znodes/until-answered.ts'
 import { isRegistration } from '../protocol/message-shapes.ts'
 import type { HandlersOf, HubCall } from './requests.ts'
@@ -44,7 +44,7 @@ export function memberHandlers(
       const seat = call.seat()
       const known = seat.workers.get(id)
       if (known !== undefined) return (await known).update(payload)
-      if (id.split('@')[0] === HUB_NODE_ID || seats.hasWorker(id))
+      if (isHubNode(id) || seats.hasWorker(id))
         throw new UsageError(`a node '${id}' is in this cluster already; choose another id`)
       const registering = registryWithoutProviders(seat.zk, layout.root).register({
         serviceName: WORKERS_SERVICE,

@@ -16,6 +16,7 @@ import type { RestartNews } from '../protocol/procedures.ts'
 
 type Topic =
   | 'status'
+  | 'health'
   | 'observe'
   | 'scale'
   | 'drain'
@@ -33,6 +34,7 @@ type Topic =
 export interface OperatorParts {
   readonly cluster: ConnectedCluster<unknown>
   readonly options: Pick<ResolvedConnection, 'openS3' | 'storeFolder'>
+  readonly nodeId: string
   readonly spool: Spool
   readonly files: Pick<Cluster, 'backup' | 'restore'>
 }
@@ -41,11 +43,13 @@ export interface OperatorParts {
 export function operatorHandlers({
   cluster,
   options: { openS3, storeFolder },
+  nodeId,
   spool,
   files,
 }: OperatorParts): HandlersOf<Topic> {
   const { zk, layout } = cluster.source
   return {
+    health: () => Promise.resolve({ cluster: layout.cluster, nodeId, hubs: cluster.ownHub.view }),
     status: () => cluster.status(),
     observeLeader: call => sendAll<void>(call, cluster.observeLeader(call.signal)),
     async observe({ tell, signal }) {

@@ -80,7 +80,7 @@ export async function serveRequest(
   let isKept = false
   try {
     const { cluster, by, args, id } = (await exchange.receive()).value as Envelope
-    checkServedCluster(layout, cluster)
+    if (name !== 'health') checkServedCluster(layout, cluster)
     const checkRoom = (): Promise<void> => awaitRoom(name, visitor, room, exchange.signal)
     if (GROWING.includes(name)) await checkRoom()
     const keyOf = (given: unknown): string => JSON.stringify([visitor.grant.name, given])

@@ -14,7 +14,7 @@ import { JobKeeper } from '../../jobs/job-keeper.ts'
 import type { JobWrite } from '../../jobs/job-write.ts'
 import { nodeIdOf } from '../../base/link/messages.ts'
 import type { OfferedLinks } from '../../base/link/offered-links.ts'
-import type { NodeReport } from '../../base/members/node-report.ts'
+import type { RoleReport } from '../../base/members/node-report.ts'
 import { registeredWorkerOf } from '../../base/members/presence.ts'
 import { unreachableList } from '../../base/members/unreachable-workers.ts'
 import type { TermStoreOptions } from '../../storage/store/term-store.ts'
@@ -244,10 +244,7 @@ export class Leader {
   }
 
   /** What the node's reports say about its term. */
-  report(): Pick<
-    NodeReport,
-    'jobs' | 'omittedJobs' | 'usableJobSlots' | 'jobDemand' | 'sickWorkers' | 'stored' | 'downgradeObstacles'
-  > {
+  report(): Omit<RoleReport, 'role' | 'isStandIn' | 'worksWhileLeading' | 'fencingToken' | 'hubs'> {
     const { backlogs, sickWorkers } = this.#dispatcher.inspect()
     const jobs = backlogs.flatMap(({ backlogId, queue, ...progress }) =>
       queue === undefined ? [{ jobId: backlogId, ...progress }] : [],
@@ -263,6 +260,7 @@ export class Leader {
       jobDemand: jobDemandOf(this.#work()),
       sickWorkers: [...new Set(sickWorkers.map(nodeIdOf))],
       downgradeObstacles: this.queues?.machine.wayBack.obstacles,
+      backlog: this.queues?.machine.backlog,
       stored: this.queues && storeContentsOf(this.queues.ledger),
     }
   }

@@ -195,6 +195,10 @@ export class QueueMachine {
     return this.#state.load.fill < RESERVE
   }
 
+  get backlog(): QueueState['load']['backlog'] {
+    return this.#state.load.backlog
+  }
+
   /** Lists the queues by their names. */
   usage(): Omit<Usage, 'serial'> {
     const { queues, kinds } = this.#state.ledger.catalogue

@@ -1,3 +1,4 @@
+import type { NodeReport } from '../../base/members/node-report.ts'
 import { excessOf } from '../ledger/structures/compaction.ts'
 import type { Ledger } from '../ledger/ledger.ts'
 import { FOLD_SHARE, WASTE_SHARE, type Capacity } from '../model/limits.ts'
@@ -45,6 +46,12 @@ export class Load implements Sizes {
   get isFoldBehind(): boolean {
     const isSparse = this.excessBytes > WASTE_SHARE * this.capacity.bytes
     return this.isFoldFull || this.#log.commits > MAX_LOG_COMMITS || isSparse
+  }
+
+  get backlog(): NonNullable<NodeReport['backlog']> {
+    const { fill, capacity, ledger } = this
+    const limit = fill > ledger.tasks.bytes / capacity.bytes ? 'tasks' : 'bytes'
+    return { fill, limit, maxBytes: capacity.bytes, maxTasks: capacity.tasks }
   }
 
   /** How full all queues together are. At 1, the leader refuses adds. */
