@@ -90,7 +90,7 @@ groups:
 
       # Other rules cover the remaining checks.
       - alert: ConclaveHubProblem
-        expr: max by (job, hub, check) (conclave_hub_problems{check=~"disk|memory|clock"}) > 0
+        expr: max by (job, hub, check) (conclave_hub_problems{check=~"disk|memory|clock|server"}) > 0
         for: 2m
         labels: { severity: warning }
         annotations:
@@ -163,6 +163,14 @@ groups:
         annotations:
           summary: '{{ $labels.queue }} has reached {{ $value | humanizePercentage }} of its maxBytes.'
           runbook_url: docs/guides/alerts.md#conclavequeuenearlimit
+
+      - alert: ConclaveBacklogNearLimit
+        expr: max by (job) (conclave_backlog_fill_ratio) >= 0.8
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: The backlog of {{ $labels.job }} has reached {{ $value | humanizePercentage }} of its limit.
+          runbook_url: docs/guides/alerts.md#conclavebacklognearlimit
 
       # The last line catches a node whose first scrape already shows failures.
       - alert: ConclaveStoreFailing

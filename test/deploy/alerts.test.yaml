@@ -362,6 +362,21 @@ tests:
               summary: 'mails has reached 80.1% of its maxBytes.'
               runbook_url: docs/guides/alerts.md#conclavequeuenearlimit
 
+  - name: the backlog of all queues fills
+    interval: 1m
+    input_series:
+      - { series: 'conclave_backlog_fill_ratio{job="shop", instance="a"}', values: 0.799x4 0.8x4 }
+      - { series: 'conclave_backlog_fill_ratio{job="shop", instance="b"}', values: 0.799x4 0.8x4 }
+    alert_rule_test:
+      - { eval_time: 5m, alertname: ConclaveBacklogNearLimit }
+      - eval_time: 6m
+        alertname: ConclaveBacklogNearLimit
+        exp_alerts:
+          - exp_labels: { severity: warning, job: shop }
+            exp_annotations:
+              summary: 'The backlog of shop has reached 80% of its limit.'
+              runbook_url: docs/guides/alerts.md#conclavebacklognearlimit
+
   - name: the store fails on one node
     interval: 1m
     input_series:

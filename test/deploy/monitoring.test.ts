@@ -54,9 +54,9 @@ describe('monitoring', { tags: ['promtool'] }, () => {
     const output = await shell(
       `${promtool} check rules ${RULES}\n${promtool} test rules test/deploy/alerts.test.yaml`,
     )
-    expect(output).toContain('21 rules found')
+    expect(output).toContain('22 rules found')
     const firing = readText('test/deploy/alerts.test.yaml').matchAll(/alertname: (\w+)\s+exp_alerts/g)
-    expect(new Set([...firing].map(([, name]) => name)).size).toBe(21)
+    expect(new Set([...firing].map(([, name]) => name)).size).toBe(22)
   })
 
   test('monitoring - each query finds what happens in a real cluster', { tags: ['kubernetes'] }, async () => {

@@ -74,7 +74,7 @@ export { JobNotFoundError } from './jobs/result-reader.ts'
 export { CorruptSegmentError, MAX_VALUE_BYTES } from './base/znodes/segment.ts'
 export { defineResource, type Resource, type ResourceDefinition } from './base/tasks/resource.ts'
 export { summaryOf, type TaskError } from './base/tasks/task-error.ts'
-export { HUB_ACCESS_PATH, HUB_NODE_ID, isClusterSecret } from './base/znodes/layout.ts'
+export { HUB_ACCESS_PATH, HUB_NODE_ID, isClusterSecret, isHubNode } from './base/znodes/layout.ts'
 export { LinkError } from './base/link/link.ts'
 export type { ClusterNode, RoleChange } from './node/worker/cluster-node.ts'
 export { joinCluster, serveCluster } from './node/join-cluster.ts'
@@ -180,12 +180,10 @@ export { inspectTaskModule } from './run/inspect-module.ts'
 export type { LoadedCode } from './run/task-code.ts'
 export { jobPhaseOf, type JobPhase } from './operations/observe/job-phase.ts'
 export { findProblemGroups, findProblems } from './operations/problems/find-problems.ts'
-export {
-  subjectOf,
-  type Problem,
-  type ProblemFacts,
-  type ProblemGroup,
-} from './operations/problems/problem.ts'
+export type { ProblemFacts, ServerFacts } from './operations/problems/facts.ts'
+export type { Problem, ProblemGroup, ProblemKind } from './operations/problems/problem.ts'
+export { sentence } from './operations/problems/words.ts'
+export { askHubHealth, type HubAnswer } from './hub/application/ask-hub-health.ts'
 export {
   ReplicaDirectory,
   withNamedProblem,

@@ -1,4 +1,4 @@
-import type { Cluster, ClusterObserver, JobInfo } from '@conclave/cluster'
+import type { Cluster, ClusterObserver, JobInfo, ProblemFacts } from '@conclave/cluster'
 import { type Clock, type Timer } from '@conclave/core'
 import type { ServiceProblem } from '@conclave/discovery'
 import type { NodeTasks } from './contract/recent-tasks.ts'
@@ -8,13 +8,11 @@ import { ElectionMonitor } from './elections/election-monitor.ts'
 import { ClusterModel } from './model/cluster-model.ts'
 import type { TrendRecorder } from './queues/trend-recorder.ts'
 import type { ServerMonitor } from './servers/server-monitor.ts'
-import type { Facts } from './troubles/facts.ts'
-import { findTroubles } from './troubles/find-troubles.ts'
-import { nameTroubles } from './troubles/name-troubles.ts'
 import type { Probe } from './troubles/probe.ts'
 import { probeQueues, waitingIn } from './troubles/queue-facts.ts'
 import { ServerFacts } from './troubles/server-facts.ts'
 import { probeServices } from './troubles/service-facts.ts'
+import { troublesOf } from './troubles/troubles.ts'
 
 /** Changes within this time are coalesced into one new view. */
 const GATHER_MS = 50
@@ -53,7 +51,7 @@ export class ClusterMonitor {
   readonly #handler: MonitorHandler
   readonly #model: ClusterModel
   readonly #serverFacts: ServerFacts
-  readonly #queues: Probe<Facts['queues']>
+  readonly #queues: Probe<ProblemFacts['queues']>
   readonly #trends: TrendRecorder
   #observer: ClusterObserver | undefined
   #gathering: Timer | undefined
@@ -123,22 +121,29 @@ export class ClusterMonitor {
   #describe(): ClusterView {
     const { hasControls, unavailableControls, hasLessons } = this.#handler
     const view = this.#model.view(this.#clock.wallMs())
-    const { workers = [], versionProblems = [], damage, hubs } = this.#observer?.status ?? {}
-    const unreachable = workers.flatMap(({ nodeId, unreachable: reason, absence, port }) =>
-      reason === undefined ? [] : { nodeId, reason, absence, hasPort: port !== 0 },
-    )
+    const status = this.#observer?.status
+    const { workers = [], hubs } = status ?? {}
     const absentWorkers = workers.flatMap(({ absence, host, pid }) =>
       absence === undefined ? [] : { ...absence, host, pid },
     )
-    const absences = new Map(unreachable.map(({ nodeId, absence }) => [nodeId, absence]))
+    const absences = new Map(workers.map(({ nodeId, absence }) => [nodeId, absence]))
     const nodes = view.nodes.map(node => ({ ...node, absence: absences.get(node.id) }))
-    const probed = {
+    const { backlog, downgradeObstacles } = this.#model.leaderReport ?? {}
+    const facts: ProblemFacts = {
+      ...status,
       ...this.#serverFacts.current,
+      nodes,
+      jobs: view.jobs,
+      mixedCode: view.mixedCode,
+      store: view.store,
+      backlog,
+      downgradeObstacles,
       queues: this.#queues.result,
       serviceProblems: this.serviceProblems.result,
+      // The dashboard greets such a cluster with the first steps.
+      mayBeUnused: true,
     }
-    const facts = { ...view, ...probed, unreachable, versionProblems, damage, hubs }
-    const troubles = nameTroubles(findTroubles(facts), facts)
+    const troubles = troublesOf(facts, view.replicaNames)
     return {
       ...view,
       nodes,

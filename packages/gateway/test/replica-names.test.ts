@@ -1,8 +1,7 @@
 import { expect, test } from 'vitest'
 import { reduceEvent } from '../src/http/figure-views.ts'
 import { MAX_GONE_ALIASES, NameBook } from '../src/model/name-book.ts'
-import { findTroubles } from '../src/troubles/find-troubles.ts'
-import { nameTroubles } from '../src/troubles/name-troubles.ts'
+import { troublesOf } from '../src/troubles/troubles.ts'
 import { node } from './support/views.ts'
 
 const statusWith = (name: string) => ({
@@ -23,13 +22,8 @@ test('replica names - a trouble keeps its texts, and gains texts with names', ()
   const facts = {
     nodes: [node('node-0', { role: 'leader', isSick: true }), node('node-1', { state: 'dead' })],
     programs: [{ name: 'shop', ready: 0, desired: 1, problem: 'on a, replica 2 is in a crash loop: x' }],
-    replicaNames: book.names,
-    connection: 'connected',
-    ...Object.fromEntries(
-      ['jobs', 'servers', 'deadlocks', 'unreachable', 'versionProblems'].map(name => [name, []]),
-    ),
   }
-  const [failing, dead, sick] = nameTroubles(findTroubles(facts), facts)
+  const [failing, dead, sick] = troublesOf(facts, book.names)
   expect(failing).toMatchObject({
     detail: expect.stringContaining('on a, replica 2 is'),
     withNames: { detail: 'shop has 0 of 1 replicas ready: shop.2 on a is in a crash loop: x.' },

@@ -38,3 +38,24 @@ test('problems - are grouped by kind, the most urgent first', () => {
       .map(({ advice }) => advice),
   ).toEqual([expect.stringContaining('loopback'), expect.stringContaining('firewall')])
 })
+
+test.each([
+  [0.799, 'bytes', undefined],
+  [0.8, 'bytes', '80 % of its limit of 128 MiB'],
+  [0.97, 'tasks', '95 % of its limit of 500,000 tasks'],
+  [1.2, 'memory', "100 % of the hub's memory limit"],
+])('problems - a backlog with the fill %s of its limit in %s', (fill, limit, text) => {
+  const backlog = { fill, limit, maxBytes: 128 * 2 ** 20, maxTasks: 500_000 }
+  const warning = { kind: 'backlogFull', isAdvisory: true, message: expect.stringContaining(text ?? '') }
+  expect(findProblems({ backlog })).toMatchObject(text === undefined ? [] : [warning])
+})
+
+test.each(['starting', 'serving', 'away', 'silent', 'unknown'])(
+  'problems - a hub in the state %s has whatever problem it reports',
+  state => {
+    const problems = [{ check: 'of a later release', cause: 'it is ill', remedy: 'cure it' }]
+    const [found] = findProblems({ hubs: { members: [{ name: 'a', state, problems }] } })
+    expect(found).toMatchObject({ kind: 'hubUnhealthy', name: 'a', message: 'it is ill', advice: 'Cure it.' })
+    expect(found).not.toHaveProperty('isAdvisory')
+  },
+)

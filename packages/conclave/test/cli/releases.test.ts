@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { describeReleases, releasesOf } from '../../src/cli/commands/status/releases.ts'
+import { describeReleases, releasesOf } from '../../src/cli/diagnosis/releases.ts'
 
 test.each([
   [[], []],

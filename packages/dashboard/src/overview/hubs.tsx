@@ -18,7 +18,7 @@ export function Hubs({ view: { hubs } }: { readonly view: ClusterView }): JSX.El
   const facts = hubs.members.map(({ name, state, problems }): [string, JSX.Element] => [
     name,
     <>
-      {STATES[state]}
+      {STATES[state] ?? state}
       {problems.map(({ cause, remedy }) => (
         <p key={cause}>
           <b>The cause:</b> {cause}. <b>The remedy:</b> {remedy}.

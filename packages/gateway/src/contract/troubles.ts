@@ -33,6 +33,13 @@ export const TroubleKind = z.enum([
   'tokensFell',
   'shardsOwnerless',
   'mostlyFailing',
+  'programUnready',
+  'programDrained',
+  'programUnreachable',
+  'workersDrained',
+  'singleCopies',
+  'downgradeBlocked',
+  'backlogFull',
 ])
 export type TroubleKind = z.infer<typeof TroubleKind>
 
@@ -47,6 +54,7 @@ export const Trouble = z
       ),
     title: z.string().describe('What is wrong, for people.'),
     detail: z.string().describe('The cause or the consequence, for people.'),
+    remedy: z.string().optional().describe('What to do about the first case, for people.'),
     withNames: z
       .object({ title: z.string(), detail: z.string() })
       .optional()

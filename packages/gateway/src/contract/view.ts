@@ -265,6 +265,10 @@ export const Figures = z
     tasksPerSecond: z.number(),
     medianRunMs: z.number().nullable().describe('Of the tasks that ended in the last seconds.'),
     queuedTasks: Count.describe('Tasks of jobs without a result that no thread runs.'),
+    backlogFill: z
+      .number()
+      .optional()
+      .describe('How near all queues together are to the limit in force. Adds wait from 1 on.'),
     jobDemand: Count.optional().describe(
       'From the leader: the slots that an autoscaler should provide for all jobs.',
     ),

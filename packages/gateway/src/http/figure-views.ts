@@ -94,6 +94,9 @@ const PLAIN_TROUBLES: ReadonlySet<TroubleKind> = new Set([
   'jobStalled',
   'deadLetters',
   'mostlyFailing',
+  'programDrained',
+  'workersDrained',
+  'backlogFull',
 ])
 const HIDDEN = 'This token may not read the details.'
 

@@ -13,16 +13,32 @@ type NodeFigures = Figures['nodes'][string]
 export const MAX_JOBS = 50
 export const MAX_TASK_NAMES = 50
 
+/** These kinds may be intended, or have their own metric. Counting them would fire alerts on the sum of `conclave_troubles`. */
+const UNCOUNTED = [
+  'mostlyFailing',
+  'programUnready',
+  'programDrained',
+  'programUnreachable',
+  'workersDrained',
+  'singleCopies',
+  'downgradeBlocked',
+  'backlogFull',
+] as const
+
 /** The metrics of a cluster. Their number grows only with the number of nodes. */
 export function clusterMetrics(view: ClusterView, figures: Figures): readonly Metric[] {
-  // Some programs fail on purpose, so that kind has its own metric, and leaves alerts on the sum of this one alone.
-  const troubles = TroubleKind.exclude(['mostlyFailing']).options.map((kind): Sample => [
+  const troubles = TroubleKind.exclude(UNCOUNTED).options.map((kind): Sample => [
     { kind },
     view.troubles?.find(each => each.kind === kind)?.count ?? 0,
   ])
   const { jobDemand = figures.usableJobSlots } = figures
   return [
     gauge('conclave_troubles', 'Things that need attention.', troubles),
+    gauge(
+      'conclave_backlog_fill_ratio',
+      'How near all queues together are to the limit in force. Adds wait from 1 on.',
+      figures.backlogFill === undefined ? [] : [[{}, figures.backlogFill]],
+    ),
     ...nodeMetrics(view, figures),
     ...storeMetrics(view, figures),
     ...hubMetrics(view.hubs),

@@ -15,7 +15,7 @@ export function hubMetrics(hubs: ClusterView['hubs']): readonly Metric[] {
       'conclave_hub_problems',
       'The problems of the hub, by the check that has found them.',
       members.flatMap(({ name, problems }) =>
-        HubCheck.options.map((check): Sample => [
+        [...new Set([...HubCheck.options, ...problems.map(({ check }) => check)])].map((check): Sample => [
           { hub: name, check },
           problems.filter(problem => problem.check === check).length,
         ]),

@@ -257,6 +257,11 @@ export class ClusterModel {
     return (this.#status?.leader ?? null) !== null || this.#inOffice() !== undefined
   }
 
+  /** The last report of the node that does the leader's work. */
+  get leaderReport(): NodeReport | undefined {
+    return this.#inOffice()?.report
+  }
+
   #inOffice(): KnownNode | undefined {
     return [...this.#nodes.values()].find(
       ({ diedAtMs, report }) => diedAtMs === undefined && isInOffice(report),
@@ -301,6 +306,7 @@ export class ClusterModel {
       tasksPerSecond: this.#sum(node => node.tasksPerSecond),
       medianRunMs: runTimes[runTimes.length >> 1] ?? null,
       queuedTasks: this.#jobs.pendingTasks + this.#sum(({ report }) => report.queuedTasks),
+      backlogFill: this.leaderReport?.backlog?.fill,
       jobDemand: this.#inOffice()?.report.jobDemand,
       usableJobSlots: this.#inOffice()?.report.usableJobSlots,
     }

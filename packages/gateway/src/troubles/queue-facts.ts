@@ -1,6 +1,5 @@
-import { NoQueueLeaderError, type Queues, type QueueStats } from '@conclave/cluster'
+import { NoQueueLeaderError, type ProblemFacts, type Queues, type QueueStats } from '@conclave/cluster'
 import type { Clock } from '@conclave/core'
-import type { Facts } from './facts.ts'
 import { Probe } from './probe.ts'
 
 const REST_MS = 2_000
@@ -12,14 +11,14 @@ export function probeQueues(
   queues: Queues,
   clock: Clock,
   onAnswer: (stats: readonly QueueStats[]) => void,
-): Probe<Facts['queues']> {
-  const read = async (): Promise<Facts['queues']> => {
+): Probe<ProblemFacts['queues']> {
+  const read = async (): Promise<ProblemFacts['queues']> => {
     try {
       const stats = await queues.list({ timeoutMs: PATIENCE_MS })
       onAnswer(stats)
       return stats
     } catch (error) {
-      if (error instanceof NoQueueLeaderError) return 'unserved'
+      if (error instanceof NoQueueLeaderError) return null
       throw error
     }
   }
@@ -27,6 +26,6 @@ export function probeQueues(
 }
 
 /** Returns the number of waiting tasks, if it is known. */
-export function waitingIn(queues: Facts['queues']): number | undefined {
-  return queues === 'unserved' ? undefined : queues?.reduce((sum, { waiting }) => sum + waiting, 0)
+export function waitingIn(queues: ProblemFacts['queues']): number | undefined {
+  return queues?.reduce((sum, { waiting }) => sum + waiting, 0)
 }

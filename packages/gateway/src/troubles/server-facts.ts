@@ -1,8 +1,8 @@
 import type { ZooKeeper } from '@conclave/client'
+import type { ProblemFacts } from '@conclave/cluster'
 import type { Clock } from '@conclave/core'
 import type { ServerMonitor } from '../servers/server-monitor.ts'
 import { findLocks } from '../znodes/find-locks.ts'
-import type { Facts } from './facts.ts'
 import { Probe } from './probe.ts'
 
 const REST_MS = 3_000
@@ -16,10 +16,10 @@ function restAfterSearch(searchMs: number): number {
 /** The facts that no event reports: the states of the servers, and deadlocks. */
 export class ServerFacts {
   readonly #zk: ZooKeeper
-  readonly #servers: Probe<Facts['servers']>
-  readonly #deadlocks: Probe<Facts['deadlocks']>
+  readonly #servers: Probe<ProblemFacts['servers']>
+  readonly #deadlocks: Probe<ProblemFacts['deadlocks']>
   /** The state of the connection at the last `refresh`. */
-  #connection: Facts['connection']
+  #connection: ProblemFacts['connection']
 
   constructor(zk: ZooKeeper, monitor: ServerMonitor, clock: Clock) {
     this.#zk = zk
@@ -32,7 +32,7 @@ export class ServerFacts {
     this.#deadlocks = new Probe(clock, restAfterSearch, async () => (await findLocks(zk, '/')).cycles)
   }
 
-  get current(): Pick<Facts, 'connection' | 'servers' | 'deadlocks'> {
+  get current(): Pick<ProblemFacts, 'connection' | 'servers' | 'deadlocks'> {
     const connection = this.#zk.state
     const servers = connection === this.#connection ? this.#servers.result : undefined
     return { connection, servers: servers ?? [], deadlocks: this.#deadlocks.result ?? [] }

@@ -1,5 +1,7 @@
 import { describeServiceProblem, type ServiceProblem } from '@conclave/discovery'
-import { subjectOf, type Problem, type ProblemFacts, type ProblemRule } from './problem.ts'
+import { applicationGroup } from './application-group.ts'
+import type { ProblemFacts } from './facts.ts'
+import type { Case, ProblemRule } from './problem.ts'
 
 const LOOPBACK = /^(?:127\.|localhost:|\[::1\]:)/
 
@@ -7,8 +9,11 @@ export const serviceLeaderless: ProblemRule = facts => {
   const advice =
     "Read the error in that process's log, fix its cause, and restart the replicas. A program that catches this error must call lead() again, or exit."
   const problems = reportsOf(facts, 'noLeader').map(report => problemOf(report, 'critical', advice))
-  const title = `${subjectOf(problems)} ${problems.length === 1 ? 'has' : 'have'} no leader`
-  return { kind: 'serviceLeaderless', title, count: problems.length, problems }
+  return applicationGroup(
+    'serviceLeaderless',
+    problems,
+    (who, are) => `${who} ${are ? 'have' : 'has'} no leader`,
+  )
 }
 
 export const shardsOwnerless: ProblemRule = facts => {
@@ -21,16 +26,20 @@ export const shardsOwnerless: ProblemRule = facts => {
     return problemOf(report, 'critical', advice)
   })
   const count = reports.reduce((sum, { shards }) => sum + (shards?.count ?? 0), 0)
-  const title = `${count === 1 ? 'A shard' : `${count} shards`} of ${subjectOf(problems)} ${count === 1 ? 'has' : 'have'} no owner`
-  return { kind: 'shardsOwnerless', title, count, problems }
+  return applicationGroup(
+    'shardsOwnerless',
+    problems,
+    who =>
+      `${count === 1 ? 'A shard' : `${count} shards`} of ${who} ${count === 1 ? 'has' : 'have'} no owner`,
+    count,
+  )
 }
 
 export const tokensFell: ProblemRule = facts => {
   const advice =
     "The servers have lost data, so your storage may reject fenced writes. Restore a backup, or run 'conclave zk raise-tokens'. Then restart the replicas, because leaders and shard owners keep their low tokens."
   const problems = reportsOf(facts, 'tokensFell').map(report => problemOf(report, 'critical', advice))
-  const title = `The fencing tokens of ${subjectOf(problems)} have gone back`
-  return { kind: 'tokensFell', title, count: problems.length, problems }
+  return applicationGroup('tokensFell', problems, who => `The fencing tokens of ${who} have gone back`)
 }
 
 export const serviceUnreachable: ProblemRule = facts => {
@@ -42,14 +51,13 @@ export const serviceUnreachable: ProblemRule = facts => {
     return problemOf(report, 'warning', advice)
   })
   const where = reports.length === 1 ? reports[0]!.address : `${reports.length} addresses`
-  const title = `Callers cannot reach ${subjectOf(problems)} at ${where}`
-  return { kind: 'serviceUnreachable', title, count: reports.length, problems }
+  return applicationGroup('serviceUnreachable', problems, who => `Callers cannot reach ${who} at ${where}`)
 }
 
 function reportsOf({ serviceProblems = [] }: ProblemFacts, kind: ServiceProblem['kind']): ServiceProblem[] {
   return serviceProblems.filter(report => report.kind === kind)
 }
 
-function problemOf(report: ServiceProblem, severity: Problem['severity'], advice: string): Problem {
+function problemOf(report: ServiceProblem, severity: Case['severity'], advice: string): Case {
   return { scope: 'service', name: report.service, severity, message: describeServiceProblem(report), advice }
 }

@@ -4,6 +4,7 @@ import type { ConnectTarget, ZooKeeper } from '@conclave/client'
 import { clusterNames, type ClusterStatus } from '@conclave/cluster'
 import { ConclaveError } from '@conclave/core'
 import { EmbeddedEngine } from '@conclave/launcher'
+import { describeInstalledHub } from '../systemd/installed-hub.ts'
 import { describeProgramUnits } from '../systemd/program-units.ts'
 
 /**
@@ -11,7 +12,10 @@ import { describeProgramUnits } from '../systemd/program-units.ts'
  */
 export async function checkServerRuns(connect: ConnectTarget): Promise<void> {
   if (!(connect instanceof EmbeddedEngine) || (await connect.find()) !== undefined) return
-  const message = `no embedded server runs on ${connect.folder}: start a cluster with 'conclave up', or name the servers with --connect${describeProgramUnits()}`
+  const advice =
+    describeInstalledHub() ??
+    `start a cluster with 'conclave up', or name the servers with --connect${describeProgramUnits()}`
+  const message = `no embedded server runs on ${connect.folder}: ${advice}`
   throw new ConclaveError(message, { code: 'NO_SERVER' })
 }
 

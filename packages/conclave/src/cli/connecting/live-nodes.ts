@@ -1,4 +1,5 @@
 import type { Cluster, ClusterObserver, ClusterStatus, NodeReport } from '@conclave/cluster'
+import { orAborted } from '@conclave/core'
 import { aborted } from '../interrupt.ts'
 
 /** A node sends its metrics once per second. */
@@ -23,7 +24,7 @@ export class LiveNodes implements AsyncDisposable {
     signal: AbortSignal,
     patienceMs: number = 2 * REPORT_MS,
   ): Promise<LiveNodes> {
-    const observer = await cluster.observe()
+    const observer = await orAborted(cluster.observe(), signal)
     const nodes = new LiveNodes(observer)
     const isComplete = (): boolean =>
       observer.status.candidates.every(id => nodes.#reports.has(id)) &&

@@ -12,26 +12,45 @@ export interface ClusterValues extends ConnectionValues {
 /** This also limits the wait for servers that do not answer. */
 const SESSION_TIMEOUT_MS = 4_000
 
-/**
- * Connects to a cluster that exists already, and calls `work`. Starts neither a server nor a cluster: without them, it
- * throws `NO_SERVER` or `NO_CLUSTER`. Only the commands of queues start the embedded server of a folder with data.
- */
+interface ExistingCluster extends ClusterValues {
+  readonly needsNoCluster?: ((zk: Cluster['zk']) => Promise<boolean>) | undefined
+}
+
+/** Calls `work` with the connection of `openCluster`. */
 export async function withCluster(
-  values: ClusterValues & { readonly needsNoCluster?: ((zk: Cluster['zk']) => Promise<boolean>) | undefined },
+  values: ExistingCluster,
   command: Command,
   work: (cluster: Cluster, signal: AbortSignal) => Promise<void>,
 ): Promise<void> {
   const signal = interruptSignal()
+  await using cluster = await openCluster(values, command, signal)
+  await work(cluster, signal)
+}
+
+/**
+ * Connects to a cluster that exists already. Starts neither a server nor a cluster: without them, it throws
+ * `NO_SERVER` or `NO_CLUSTER`. Only the commands of queues start the embedded server of a folder with data.
+ */
+export async function openCluster(
+  values: ExistingCluster,
+  command: Command,
+  signal: AbortSignal,
+): Promise<Cluster> {
   const { resolveTarget } = await import('../../api/connect.ts')
   const { checkClusterExists, checkServerRuns, hasEmbeddedData } = await import('./existing-cluster.ts')
   const { checkClusterAccess } = await import('@conclave/cluster')
   const target = resolveTarget(connectionOf(values).connect)
   if (!(isAboutQueues(command) && hasEmbeddedData(target))) await checkServerRuns(target)
-  await using cluster = await connectForCommand(values, command, signal)
-  if ((await values.needsNoCluster?.(cluster.zk)) !== true)
-    await checkClusterExists(cluster.zk, values.cluster)
-  await checkClusterAccess(cluster.zk, values.cluster)
-  await work(cluster, signal)
+  const cluster = await connectForCommand(values, command, signal)
+  try {
+    if ((await values.needsNoCluster?.(cluster.zk)) !== true)
+      await checkClusterExists(cluster.zk, values.cluster)
+    await checkClusterAccess(cluster.zk, values.cluster)
+    return cluster
+  } catch (error) {
+    await cluster.close()
+    throw error
+  }
 }
 
 /** Connects to a cluster that need not exist. Starts an embedded server if necessary. */

@@ -6,7 +6,7 @@ export interface Members extends Pick<ClusterStatus, 'leader' | 'candidates' | '
 
 type Worker = Pick<NodeReport, 'nodeId' | 'host'>
 
-export function areAllWorkersDrained(members: Members): boolean {
+function areAllWorkersDrained(members: Members): boolean {
   const names = new Set(members.drained.map(({ name }) => name))
   const workers = workersOf(members)
   return workers.length > 0 && workers.every(({ nodeId, host }) => names.has(nodeId) || names.has(host))

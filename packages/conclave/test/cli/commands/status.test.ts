@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest'
 import { describeForTerminal, MAX_CONCERNS } from '../../../src/cli/commands/status/for-terminal.ts'
 import { describeForPipe } from '../../../src/cli/commands/status/for-pipe.ts'
-import { isServiceOnly } from '../../../src/cli/commands/status/live-status.ts'
 import { MAX_ROWS } from '../../../src/cli/commands/status/replica-table.ts'
 import { leaderNameOf } from '../../../src/cli/commands/up/tell-of-leaders.ts'
 
@@ -149,7 +148,12 @@ test.each([
     true,
     'waits for another node to lead the queues',
   ],
-  ['a hub', { reports: [{ nodeId: 'id-0', host: 'a', hubs: {} }] }, true, 'its tasks are finishing'],
+  [
+    'a hub',
+    { leader: { nodeId: 'hub', fencingToken: 1n }, reports: [{ nodeId: 'hub', host: 'b', hubs: {} }] },
+    true,
+    'its tasks are finishing',
+  ],
   ['an unknown host', { silent: ['id-0'] }, false, 'its tasks are finishing'],
 ])('status - the only listed worker is on a drained host, and the leader on %s', (_, live, warns, wait) => {
   const lines = linesOf({
@@ -182,9 +186,17 @@ test('status - names the replica that a job, a queue or the store waits for, exc
 })
 
 test('status - a service without an agent needs no leader, unless it has queues', () => {
-  expect(
-    [{}, { queues: null }].map(more => isServiceOnly({ ...EMPTY, elections: [ELECTION], ...more })),
-  ).toEqual([true, false])
+  const verdicts = [{}, { queues: null }].map(more => linesOf({ elections: [ELECTION], ...more })[0])
+  expect(verdicts).toEqual(['Healthy: shop has a leader', '1 problem: shop has a leader'])
+})
+
+test('status - counts no hub as a worker', () => {
+  const hub = { nodeId: 'hub@b:7000', host: 'b', isHub: true }
+  const status = { leader: { nodeId: 'hub@a:7000', fencingToken: 1n }, workers: [hub], hubs: { members: [] } }
+  const text = linesOf(status).join('\n')
+  expect(text).toContain('with 0 workers')
+  expect(text).not.toContain(hub.nodeId)
+  expect(describeForPipe({ ...EMPTY, ...status }, [], true).escaped).toContain('workers  0\nagents')
 })
 
 test('status - keeps every column within 100 cells, whatever the names', () => {

@@ -65,9 +65,9 @@ function describe(findings: readonly Finding[], tone: 'bad' | 'warning'): readon
 function summarize({ servers, znodes, findings, warnings = [], notChecked }: Examination): void {
   for (const reason of notChecked) say(`Not checked: ${reason}.`)
   const counts = [
-    ...(findings.length === 0 ? [] : [count(findings.length, 'problem')]),
+    findings.length === 0 ? 'no problems' : count(findings.length, 'problem'),
     ...(warnings.length === 0 ? [] : [count(warnings.length, 'warning')]),
   ]
-  const result = counts.join(' and ') || 'no problems'
+  const result = counts.join(' and ')
   say(`Checked ${count(servers.length, 'server')} and ${count(znodes, 'znode')}: ${result}.`)
 }

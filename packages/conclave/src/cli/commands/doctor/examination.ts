@@ -16,13 +16,15 @@ export interface Examination {
   readonly notChecked: readonly string[]
 }
 
-/** Concatenates `findings` and `notChecked`. For the other fields, `second` overrides `first`. */
-export function merge(first: Examination, second: Partial<Examination>): Examination {
-  const { findings = [], notChecked = [] } = second
+/** Concatenates the lists. For the other fields, `second` overrides `first`. */
+export function merge(first: Examination, second: Partial<Examination> = {}): Examination {
+  const { servers = first.servers, znodes = first.znodes, findings = [], notChecked = [] } = second
+  const warnings = [...(first.warnings ?? []), ...(second.warnings ?? [])]
   return {
-    ...first,
-    ...second,
+    servers,
+    znodes,
     findings: [...first.findings, ...findings],
     notChecked: [...first.notChecked, ...notChecked],
+    ...(warnings.length > 0 && { warnings }),
   }
 }

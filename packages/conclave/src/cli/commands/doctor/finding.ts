@@ -1,4 +1,4 @@
-import type { ReplicaDirectory } from '@conclave/cluster'
+import type { Problem, ReplicaDirectory } from '@conclave/cluster'
 
 /** A problem, where it is, and what to do about it. */
 export interface Finding {
@@ -25,10 +25,14 @@ export interface Finding {
     | 'hub'
     | 'program'
     | 'service'
+    | 'cluster'
   /** A server, a hub, a worker, a program, a service, or the path of a znode. */
   readonly where: string
   readonly problem: string
   readonly advice: string
+  /** Only for a problem that `status` and the gateway show too, under the same kind. */
+  readonly kind?: Problem['kind']
+  readonly severity?: Problem['severity']
 }
 
 /** Names the replicas in a finding. The advice keeps the IDs, because its commands need them. */

@@ -1,18 +1,9 @@
+import { findProblems, type HubsHealth } from '@conclave/cluster'
 import { ZOOKEEPER_VERSION } from '@conclave/launcher'
+import { roleOf, serverFactsOf, type ObservedServer } from '../../diagnosis/observe-server.ts'
+import type { Examination } from './examination.ts'
 import { formatNumber, seconds, type Finding } from './finding.ts'
-
-/** What a server has answered. */
-export interface ObservedServer {
-  readonly server: string
-  /** Why the connection failed. The other fields are then absent. */
-  readonly failure?: string
-  /** The server has answered no four-letter word, not even with a refusal. */
-  readonly closesConnections?: boolean
-  /** The time to connect and to get an answer, in milliseconds. */
-  readonly answerMs?: number
-  /** The answers to `srvr`, `mntr` and `isro`. A server may refuse them. */
-  readonly report?: string
-}
+import { shownProblems } from './problem-findings.ts'
 
 /** What a session has shown about the servers. */
 export interface ObservedSession {
@@ -47,11 +38,6 @@ const LOSING_RELEASES: readonly (readonly [versions: RegExp, report: string])[] 
   [/^3\.9\.3$/, 'ZOOKEEPER-4925'],
 ]
 
-/** `standalone`, `leader`, `follower` or `observer`. `undefined` if the server does not report its role. */
-export function roleOf({ report = '' }: ObservedServer): string | undefined {
-  return /^Mode: (.+)$/m.exec(report)?.[1]
-}
-
 function isInEnsemble(server: ObservedServer): boolean {
   return ['leader', 'follower', 'observer'].includes(roleOf(server) ?? '')
 }
@@ -76,34 +62,45 @@ export function hiddenSettings(servers: readonly ObservedServer[]): readonly str
   ]
 }
 
-const REACH_A_HUB =
-  'Start the hub, and check its address and the firewall. One of three hubs refuses connections while it has no quorum, ' +
-  'or another hub is better off. Its log and its dashboard then name the cause.'
-
 /** Finds problems of the servers that `--connect` names. */
-export function serverFindings(
-  servers: readonly ObservedServer[],
-  isHub: boolean = false,
-): readonly Finding[] {
-  return [...servers.flatMap(observed => findingsOf(observed, servers, isHub)), ...versionFindings(servers)]
+export function serverFindings(servers: readonly ObservedServer[]): readonly Finding[] {
+  const { findings } = shownProblems(findProblems({ servers: servers.map(serverFactsOf) }))
+  return [
+    ...servers.flatMap(observed => [
+      ...findings.filter(({ where }) => where === observed.server),
+      ...findingsOf(observed, servers.length > 1),
+    ]),
+    ...versionFindings(servers),
+  ]
 }
 
-function findingsOf(
-  observed: ObservedServer,
+/**
+ * Finds problems of the servers behind the addresses of a hub's URL. A hub knows best what ails its disk, so its own
+ * report replaces the guesses from the figures of its server.
+ */
+export function hubServerFindings(
   servers: readonly ObservedServer[],
-  isHub: boolean,
-): readonly Finding[] {
-  const { server: where, failure, answerMs = 0, report = '' } = observed
+  hubs: HubsHealth | undefined,
+): Partial<Examination> {
+  const facts = servers.map(observed => ({ ...serverFactsOf(observed), isHub: true }))
+  const { findings, warnings } = shownProblems(findProblems({ servers: facts }))
+  const knowsDisk = hubs?.members.some(({ problems }) => problems.some(({ check }) => check === 'disk'))
+  const own = servers
+    .flatMap(observed => findingsOf(observed, false))
+    .filter(({ check }) => check !== 'disk' || knowsDisk !== true)
+  // Each of three hubs reports a disk that is slow now, so one slow write in its past is no risk.
+  const past = own.filter(({ check }) => check === 'disk' && servers.length > 1)
+  return {
+    findings: [...findings, ...own.filter(each => !past.includes(each))],
+    warnings: [...warnings, ...past, ...versionFindings(servers)],
+  }
+}
+
+function findingsOf(observed: ObservedServer, hasOthers: boolean): readonly Finding[] {
+  const { server: where, answerMs = 0, report = '' } = observed
   const findings: Finding[] = []
   const add = (check: Finding['check'], problem: string, advice: string): void =>
     void findings.push({ check, where, problem, advice })
-  if (failure !== undefined) {
-    add(
-      'reachability',
-      `It cannot be reached: ${failure}.`,
-      isHub ? REACH_A_HUB : 'Start it, check its address and the firewall, or remove it from --connect.',
-    )
-  }
   if (observed.closesConnections === true) {
     add(
       'reachability',
@@ -111,22 +108,14 @@ function findingsOf(
       'Close clients on this host, or raise maxClientCnxns (60 by default) on the server. If the port needs TLS, use --client-config.',
     )
   }
-  if (report.includes('not currently serving requests')) {
-    add(
-      'quorum',
-      'It runs, but it serves no requests, because its ensemble has no quorum.',
-      'Start the other servers, so that more than half of them run and reach each other. With db.autocreate=false, empty servers do not count: see their logs.',
-    )
-  } else if (/^ro$/m.test(report) && roleOf(observed) === 'standalone') {
+  if (/^ro$/m.test(report) && roleOf(observed) === 'standalone') {
     add(
       'disk',
       'It refuses writes and new sessions, because its disk is full or has failed.',
       'Free some space on its disk. The server and the nodes then go on by themselves.',
     )
-  } else if (/^ro$/m.test(report)) {
-    add('quorum', 'It refuses writes.', 'Start the other servers of its ensemble.')
   }
-  if (roleOf(observed) === 'standalone' && servers.length > 1) {
+  if (roleOf(observed) === 'standalone' && hasOthers) {
     add(
       'quorum',
       'It belongs to no ensemble, so it does not share its data with the other servers in --connect.',
@@ -154,7 +143,7 @@ function findingsOf(
     add(
       'disk',
       `Since its start, its disk needed more than a second for a write (number of times: ${slowSyncs}).`,
-      'Give its transaction log (dataLogDir) a faster disk, or one that no other program uses.',
+      "Give its transaction log (dataLogDir, or a hub's --data) a faster disk, or one that no other program uses.",
     )
   }
   const voters = figureIn(report, 'zk_quorum_size')

@@ -1,4 +1,4 @@
-import type { Cluster, StoreHealth } from '@conclave/cluster'
+import type { Cluster } from '@conclave/cluster'
 import { abortAfter, nodeClock } from '@conclave/core'
 import type { Finding } from './finding.ts'
 
@@ -18,25 +18,4 @@ export async function askStore(cluster: Cluster, name: string, signal: AbortSign
       advice: 'Check the server and the credentials. Backups from this machine need the store.',
     },
   ]
-}
-
-/** One finding for each cause, because an outage hits all nodes. */
-export function storeFindings(cluster: string, store: StoreHealth | undefined): readonly Finding[] {
-  const { location = 'valueStore', problems = [] } = store ?? {}
-  return [...new Set(problems.map(({ reason }) => reason))].map(reason => {
-    const cases = problems.filter(problem => problem.reason === reason)
-    const nodes = `${cases.map(({ nodeId }) => nodeId).join(', ')} of cluster ${cluster}`
-    const found = { check: 'store', where: location } as const
-    return cases.some(({ refusesToLead }) => refusesToLead)
-      ? {
-          ...found,
-          problem: `It keeps ${nodes} from leading: ${reason}.`,
-          advice: 'Give all nodes the same store. Until then, fewer nodes can take over from the leader.',
-        }
-      : {
-          ...found,
-          problem: `It is slow or down for ${nodes}: ${reason}.`,
-          advice: 'Bring it back before the queues are full. Nothing is lost, but tasks that need it wait.',
-        }
-  })
 }

@@ -50,6 +50,11 @@ export function mayHaveHerd(znodes: readonly ObservedZnode[]): boolean {
   return queuesIn(znodes).some(queue => queue.length >= HERD + 2)
 }
 
+/** Whether some contender waits for a lock. */
+export function hasWaiters(znodes: readonly ObservedZnode[]): boolean {
+  return queuesIn(znodes).some(([, second]) => second !== undefined && !CANDIDATE.test(second.path))
+}
+
 /** Finds problems in a tree, whose root is the first znode. */
 export function znodeFindings(
   znodes: readonly ObservedZnode[],

@@ -19,7 +19,7 @@ export function describeStore(
   ]
 }
 
-export function describeStoreProblem({ nodeId, reason, refusesToLead }: StoreProblem): string {
+function describeStoreProblem({ nodeId, reason, refusesToLead }: StoreProblem): string {
   if (refusesToLead) return `node ${nodeId} refuses to lead: ${reason}`
   return `it is slow or down for node ${nodeId}: ${reason}`
 }

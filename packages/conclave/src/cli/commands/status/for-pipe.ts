@@ -1,4 +1,4 @@
-import type { ClusterStatus, NodeReport, Problem, ServedQueue } from '@conclave/cluster'
+import type { ClusterStatus, NodeReport, Problem, ProblemKind, ServedQueue } from '@conclave/cluster'
 import { formatEndpoint } from '@conclave/core'
 import { describeMixedCode } from '../../terminal/describe-code.ts'
 import { describePrograms, nounFor, ownProgramsOf } from '../../terminal/describe-programs.ts'
@@ -9,12 +9,44 @@ import { describeHubs } from './describe-hubs.ts'
 import { describeJobs } from './describe-jobs.ts'
 import { describeQueues } from './describe-queues.ts'
 import { describeStore } from './describe-store.ts'
-import { describeElections } from './elections.ts'
-import { isServiceOnly, type LiveStatus } from './live-status.ts'
-import { describeReleases } from './releases.ts'
-import { describeServiceProblems } from './service-problems.ts'
-import { describeShards } from './shards.ts'
-import { describeSingleCopies } from './single-copies.ts'
+import { describeElections } from '../../diagnosis/elections.ts'
+import { taskWorkersOf, type LiveStatus } from '../../diagnosis/live-status.ts'
+import { describeReleases } from '../../diagnosis/releases.ts'
+import { describeServiceProblems } from '../../diagnosis/service-problems.ts'
+import { describeShards } from '../../diagnosis/shards.ts'
+import { describeSingleCopies } from '../../diagnosis/single-copies.ts'
+import { concernOf } from './verdict.ts'
+
+/** The lines of each section show these problems. Any other problem gets a line at the end. */
+const HAVE_LINES: readonly ProblemKind[] = [
+  'noLeader',
+  'standIn',
+  'programFailing',
+  'mostlyFailing',
+  'programUnready',
+  'programDrained',
+  'programUnreachable',
+  'serviceLeaderless',
+  'shardsOwnerless',
+  'tokensFell',
+  'serviceUnreachable',
+  'noSpareHub',
+  'hubUnhealthy',
+  'storeUnavailable',
+  'storeForeign',
+  'singleCopies',
+  'damage',
+  'nodeUnhealthy',
+  'workersDrained',
+  'mixedCode',
+  'version',
+  'downgradeBlocked',
+  'queuesUnserved',
+  'queueStalled',
+  'jobStalled',
+  'deadLetters',
+  'tasksFailed',
+]
 
 /** The lines for a pipe. Scripts read them, so they must not change. */
 export function describeForPipe(
@@ -22,11 +54,12 @@ export function describeForPipe(
   problems: readonly Problem[],
   isLeaderReached: boolean,
 ): Shown {
-  const { cluster, leader, workers, agents, target, drained, partitions, jobs } = status
+  const { cluster, leader, agents, target, drained, partitions, jobs } = status
+  const workers = taskWorkersOf(status)
   const unnamed = agents.filter(({ program }) => program === undefined)
   const lines = [
     `cluster  ${cluster}`,
-    shown`leader   ${describeLeader(status)}`,
+    shown`leader   ${describeLeader(status, problems)}`,
     ...describeHealth(leader),
     ...(leader === null || isLeaderReached
       ? []
@@ -70,8 +103,18 @@ export function describeForPipe(
     ...(status.programs ?? []).flatMap(({ unreachable }) =>
       unreachable === undefined ? [] : paint(`Warning: ${unreachable}`, 'warning'),
     ),
+    ...problems
+      .filter(problem => !hasLine(problem, status))
+      .map(problem => paint(`Warning: ${concernOf(problem).text}`, 'warning')),
+    ...(status.notChecked ?? []).map(what => paint(`Not checked: ${what}`, 'warning')),
   ]
   return joinShown(lines, '\n')
+}
+
+function hasLine({ kind, name }: Problem, status: LiveStatus): boolean {
+  if (kind === 'nodeFrozen') return name === status.leader?.nodeId
+  if (kind === 'nodeUnreachable') return taskWorkersOf(status).some(({ nodeId }) => nodeId === name)
+  return HAVE_LINES.includes(kind)
 }
 
 /** Counts processes, because the agent of an ecosystem file registers once for each app. */
@@ -112,10 +155,10 @@ function describePartitions(owners: readonly string[]): readonly string[] {
   })
 }
 
-function describeLeader(status: LiveStatus): Shown | string {
+function describeLeader(status: LiveStatus, problems: readonly Problem[]): Shown | string {
   const { leader, standIn } = status
   if (standIn !== undefined)
     return shown`${standIn}  ${paint(`stands in for ${leader?.nodeId ?? 'the leader'}, which does not answer`, 'warning')}`
-  if (leader === null) return isServiceOnly(status) ? 'none' : paint('none', 'bad')
+  if (leader === null) return problems.some(({ kind }) => kind === 'noLeader') ? paint('none', 'bad') : 'none'
   return `${leader.nodeId} (fencing token ${hex(leader.fencingToken)})${describeVersion(leader)}`
 }

@@ -19,11 +19,11 @@ import { describeHubs } from './describe-hubs.ts'
 import { describeJobs } from './describe-jobs.ts'
 import { describeQueues } from './describe-queues.ts'
 import { describeStore } from './describe-store.ts'
-import type { ObservedStatus } from './live-status.ts'
-import { describeReleases } from './releases.ts'
+import { taskWorkersOf, type ObservedStatus } from '../../diagnosis/live-status.ts'
+import { describeReleases } from '../../diagnosis/releases.ts'
 import { replicaRowsOf } from './replica-rows.ts'
 import { replicaTable, roughly } from './replica-table.ts'
-import { describeSingleCopies } from './single-copies.ts'
+import { describeSingleCopies } from '../../diagnosis/single-copies.ts'
 import { verdictOf } from './verdict.ts'
 
 export const MAX_CONCERNS = 10
@@ -47,6 +47,7 @@ export function describeForTerminal(status: ObservedStatus, maxWidth: number): S
     ...(concerns.length > MAX_CONCERNS
       ? [`  and ${concerns.length - MAX_CONCERNS} more; 'conclave status | less' shows all details`]
       : []),
+    ...(concerns.length > 0 ? ["  'conclave doctor' suggests the remedies"] : []),
   ]
   const details = [
     ...ownProgramsOf(status).flatMap(program => ofProgram(program, status, directory)),
@@ -129,7 +130,7 @@ function ofLeaders(status: ObservedStatus, directory: ReplicaDirectory): readonl
       : [
           [
             'leader',
-            `${directory.nameOf(inOffice)} leads the queues and jobs, with ${count(workers.length, 'worker')}${token}`,
+            `${directory.nameOf(inOffice)} leads the queues and jobs, with ${count(taskWorkersOf(status).length, 'worker')}${token}`,
           ] as const,
         ]),
   ]

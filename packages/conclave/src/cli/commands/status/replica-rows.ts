@@ -1,7 +1,7 @@
 import { replicaConditionOf, type NamedReplica, type ReplicaDirectory } from '@conclave/cluster'
 import { describeLeads } from '../../terminal/describe-replica.ts'
 import type { Tone } from '../../terminal/shown.ts'
-import type { ObservedStatus } from './live-status.ts'
+import { taskWorkersOf, type ObservedStatus } from '../../diagnosis/live-status.ts'
 
 /** A replica, or a node that no agent runs as a replica. */
 export interface ReplicaRow {
@@ -84,7 +84,10 @@ export function replicaRowsOf(status: ObservedStatus, directory: ReplicaDirector
   })
 
   const copies = new Map(status.agents.flatMap(agent => (agent.copies ?? []).map(copy => [copy.name, copy])))
-  const nodeIds = new Set([...(hubs === undefined ? candidates : []), ...workerById.keys()])
+  const nodeIds = new Set([
+    ...(hubs === undefined ? candidates : []),
+    ...taskWorkersOf(status).map(({ nodeId }) => nodeId),
+  ])
   const ofNodes = [...nodeIds]
     .filter(nodeId => !directory.aliases.has(nodeId))
     .sort()

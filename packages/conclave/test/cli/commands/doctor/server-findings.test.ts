@@ -5,9 +5,9 @@ import {
   refusedWords,
   serverFindings,
   sessionFindings,
-  type ObservedServer,
   type ObservedSession,
 } from '../../../../src/cli/commands/doctor/server-findings.ts'
+import type { ObservedServer } from '../../../../src/cli/diagnosis/observe-server.ts'
 
 const leader: ObservedServer = { server: 'zk1:2181', answerMs: 2, report: 'Mode: leader\n' }
 const follower: ObservedServer = { server: 'zk2:2181', answerMs: 2, report: 'Mode: follower\n' }

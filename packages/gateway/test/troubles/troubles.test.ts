@@ -1,20 +1,20 @@
+import type { ProblemFacts } from '@conclave/cluster'
 import { expect, test } from 'vitest'
 import type { Server } from '../../src/contract/servers.ts'
-import type { Facts } from '../../src/troubles/facts.ts'
-import { findTroubles } from '../../src/troubles/find-troubles.ts'
+import { troublesOf } from '../../src/troubles/troubles.ts'
 import { queueStats, taskStats } from '../support/queues.ts'
 import { job, node } from '../support/views.ts'
 
 const leader = node('a', { role: 'leader' })
 const deadLeader = node('a', { role: 'leader', state: 'dead' })
 const servers = (...states: Server['state'][]) => states.map((state, i) => ({ address: `zk${i}`, state }))
-const HEALTHY: Facts = {
+const HEALTHY: ProblemFacts = {
   nodes: [leader, node('b'), node('c', { state: 'leaving' })],
   jobs: [job('j')],
   connection: 'connected',
   servers: servers('serving', 'serving', 'serving'),
   deadlocks: [],
-  unreachable: [],
+  mayBeUnused: true,
   versionProblems: [],
 }
 const worker = (changes: Parameters<typeof node>[1]) => ({ nodes: [leader, node('b', changes)] })
@@ -27,7 +27,7 @@ const cycle = [
   { waiter: 'bob', holder: 'ann', lock: '/b' },
 ]
 
-test.each<[string, Partial<Facts>, string[]]>([
+test.each<[string, Partial<ProblemFacts>, string[]]>([
   ['a healthy cluster', {}, []],
   ['a single hub', { hubs: { survivesLoss: false, members: [hub('hub')] } }, []],
   [
@@ -41,7 +41,9 @@ test.each<[string, Partial<Facts>, string[]]>([
     { hubs: AT_RISK, connection: 'suspended', servers: [] },
     ['The servers cannot be reached', NO_SPARE, 'b and c have problems'],
   ],
-  ['no nodes yet', { nodes: [] }, []],
+  ['no nodes yet', { nodes: [], jobs: [] }, []],
+  ['queues without any node', { nodes: [], jobs: [], queues: null }, ['No node leads']],
+  ['a leader that has not reported yet', { nodes: [node('b')], leader: { nodeId: 'a' } }, []],
   ['a busy queue', { queues: [queueStats('q', { waiting: 9, bytes: 899, failed: 3 })] }, []],
   [
     'queues in trouble',
@@ -66,8 +68,8 @@ test.each<[string, Partial<Facts>, string[]]>([
     },
     ['The store is slow or down for a and b', 'The store keeps c from leading'],
   ],
-  ['a leader without queues', { queues: 'unserved' }, ['The leader does not answer for the queues']],
-  ['no leader explains silent queues', { queues: 'unserved', nodes: [node('b')] }, ['No node leads']],
+  ['a leader without queues', { queues: null }, ['The leader does not answer for the queues']],
+  ['no leader explains silent queues', { queues: null, nodes: [node('b')] }, ['No node leads']],
   [
     'no quorum hides its consequences',
     {
@@ -107,9 +109,9 @@ test.each<[string, Partial<Facts>, string[]]>([
     'two reasons count a node once',
     {
       ...worker({ state: 'isolated' }),
-      unreachable: [
-        { nodeId: 'b', reason: 'timeout' },
-        { nodeId: 'c', reason: 'timeout' },
+      workers: [
+        { nodeId: 'b', address: 'h', port: 1, unreachable: 'timeout' },
+        { nodeId: 'c', address: 'h', port: 1, unreachable: 'timeout' },
       ],
     },
     ['b and c cannot be reached'],
@@ -124,12 +126,12 @@ test.each<[string, Partial<Facts>, string[]]>([
   ['a stalled job', { jobs: [job('j', { stalled: 'no gpu' })] }, ['No node can run a job of resize']],
   ['an abandoned job', { jobs: [job('j', { state: 'failed', reason: 'corrupt' })] }, ['1 job failed']],
 ])('troubles - %s', (_name, changes, titles) => {
-  expect(findTroubles({ ...HEALTHY, ...changes }).map(({ title }) => title)).toEqual(titles)
+  expect(troublesOf({ ...HEALTHY, ...changes }).map(({ title }) => title)).toEqual(titles)
 })
 
 test('troubles - any number of cases is one entry, which leads to the newest', () => {
   const jobs = Array.from({ length: 2_200 }, (_, i) => job(`j${i}`, { failed: 2 }))
-  expect(findTroubles({ ...HEALTHY, jobs })).toMatchObject([
+  expect(troublesOf({ ...HEALTHY, jobs })).toMatchObject([
     {
       kind: 'tasksFailed',
       title: '4,400 tasks failed in 2,200 jobs',

@@ -1,7 +1,7 @@
 import type { ZooKeeper } from '@conclave/client'
 import type { ElectionState } from '@conclave/recipes'
-import { describeElection } from '../../terminal/describe-election.ts'
-import { shown, type Shown } from '../../terminal/shown.ts'
+import { describeElection } from '../terminal/describe-election.ts'
+import { shown, type Shown } from '../terminal/shown.ts'
 import { listServiceProblems } from './service-problems.ts'
 import { listShards } from './shards.ts'
 

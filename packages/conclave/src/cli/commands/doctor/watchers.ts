@@ -1,29 +1,6 @@
-import { formatEndpoint, messageOf, nodeClock } from '@conclave/core'
 import { askServer, type Asked } from '@conclave/launcher'
-import type { ObservedServer } from './server-findings.ts'
+import { ANSWER_TIMEOUT_MS } from '../../diagnosis/observe-server.ts'
 import type { Watchers } from './znode-findings.ts'
-
-/** A server that does not answer within this time, in milliseconds, counts as unreachable. */
-export const ANSWER_TIMEOUT_MS = 3_000
-
-/** Asks a server about itself. */
-export async function observeServer(asked: Asked): Promise<ObservedServer> {
-  const server = formatEndpoint(asked)
-  let report = ''
-  let answerMs = Infinity
-  try {
-    // Ask one after the other: the server may limit the number of connections.
-    for (const word of ['srvr', 'mntr', 'isro']) {
-      const startedMs = nodeClock.nowMs()
-      report += `${await askServer(asked, word, ANSWER_TIMEOUT_MS)}\n`
-      // A single slow answer can have many reasons. The fastest one shows what the network and the server can do.
-      answerMs = Math.min(answerMs, nodeClock.nowMs() - startedMs)
-    }
-  } catch (error) {
-    return { server, failure: messageOf(error) }
-  }
-  return report.trim() === '' ? { server, closesConnections: true } : { server, answerMs, report }
-}
 
 /**
  * Asks the servers for their watches on data. `isComplete` is `false` if a server does not list its watches. `chroot`

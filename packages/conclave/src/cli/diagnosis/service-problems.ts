@@ -1,7 +1,7 @@
 import type { ZooKeeper } from '@conclave/client'
 import type { Problem } from '@conclave/cluster'
 import type { ServiceProblem } from '@conclave/discovery'
-import { paint, shown, type Shown } from '../../terminal/shown.ts'
+import { paint, shown, type Shown } from '../terminal/shown.ts'
 
 export interface DescribedProblem extends ServiceProblem {
   readonly message: string

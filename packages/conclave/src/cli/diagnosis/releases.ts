@@ -1,5 +1,5 @@
 import type { NodeReport } from '@conclave/cluster'
-import { listNodes } from '../../terminal/describe-code.ts'
+import { listNodes } from '../terminal/describe-code.ts'
 
 /** The nodes that run one release of Conclave. */
 export interface Release {

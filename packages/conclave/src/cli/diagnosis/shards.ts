@@ -1,7 +1,7 @@
 import type { ZooKeeper } from '@conclave/client'
 import type { ShardSummary } from '@conclave/discovery'
-import { count } from '../../terminal/output.ts'
-import { shown, type Shown } from '../../terminal/shown.ts'
+import { count } from '../terminal/output.ts'
+import { shown, type Shown } from '../terminal/shown.ts'
 
 export async function listShards(zk: ZooKeeper, signal?: AbortSignal): Promise<ShardSummary[]> {
   const { readShardSummaries } = await import('@conclave/discovery')
