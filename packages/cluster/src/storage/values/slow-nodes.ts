@@ -4,8 +4,6 @@ import type { ValueHolder } from './value-reference.ts'
 
 /** How long a node may take for one request, before another node is asked. */
 export const STALL_MS = 1_500
-/** A node that no other node can replace in a request counts as unreachable after this time. */
-const GIVE_UP_MS = 30_000
 /** For this long after a stall, a node is asked last. */
 const AVOID_MS = 60_000
 
@@ -24,10 +22,6 @@ export class SlowNodes {
     const rankOf = ({ nodeId }: ValueHolder): number =>
       Number((this.#stalledAtMs.get(nodeId) ?? -Infinity) > sinceMs)
     return places.toSorted((a, b) => rankOf(a) - rankOf(b))
-  }
-
-  giveUpOn(place: ValueHolder): StallWatch {
-    return this.watch(place, link => link.abandon(), GIVE_UP_MS)
   }
 
   watch({ nodeId }: ValueHolder, onStall: StallWatch['onStall'], afterMs = STALL_MS): StallWatch {

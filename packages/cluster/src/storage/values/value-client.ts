@@ -13,7 +13,7 @@ import { MAX_SERVER_COPY_BYTES, ServerCopies } from './server-copies.ts'
 import { STALL_MS } from './slow-nodes.ts'
 import { concat, hashOf, type Chunks, type StoredValue, type StoredValues } from './stored-values.ts'
 import { storeKeyOf } from './value-files.ts'
-import { listValues, ValueLink, type StallWatch } from './value-link.ts'
+import { GIVE_UP, listValues, ValueLink, type StallWatch } from './value-link.ts'
 import { findingOf, type StoreFinding, type ValueReply } from './value-messages.ts'
 import { listHubs, listNodes, type ValueNode } from './value-nodes.ts'
 import type { ValueKey, ValueHolder, ValueReference } from './value-reference.ts'
@@ -322,26 +322,29 @@ export class ValueClient {
     }
     const slowNodes = this.#peerCopies?.slowNodes
     const stall = hedge && slowNodes?.watch(place, link => hedge.onStall(() => link.abandon()))
-    return this.#visit(place, transfer, stall ?? slowNodes?.giveUpOn(place))
+    return this.#visit(place, transfer, stall ?? (slowNodes && GIVE_UP))
   }
 
   /** Returns which of these values a node has, by name. Returns `undefined` if the node is leaving or cannot be reached. */
   find(place: ValueHolder, names: readonly string[]): Promise<readonly string[] | undefined> {
-    const search = async (link: ValueLink): Promise<readonly string[] | undefined> => {
+    return this.#visit(place, async link => {
       const found: string[] = []
       for (let at = 0; at < names.length; at += NAMES_PER_REQUEST) {
-        const { reply, lines } = await link.request({ type: 'find' }, names.slice(at, at + NAMES_PER_REQUEST))
+        const { reply, lines } = await link.request(
+          { type: 'find' },
+          names.slice(at, at + NAMES_PER_REQUEST),
+          GIVE_UP,
+        )
         if (reply.type !== 'found') return undefined
         found.push(...lines)
       }
       return found
-    }
-    return this.#visit(place, search, this.#peerCopies?.slowNodes.giveUpOn(place))
+    })
   }
 
   /** Returns the names of a node's values, or `undefined` if the node does not list them. */
   list(place: ValueHolder): Promise<readonly string[] | undefined> {
-    return this.#visit(place, listValues, this.#peerCopies?.slowNodes.giveUpOn(place))
+    return this.#visit(place, listValues)
   }
 
   /** Asks a node to hand over its values. Returns `undefined` if the node cannot be reached. */

@@ -1,4 +1,4 @@
-import { deferred, type Clock, type Deferred, type Network, type Timer } from '@conclave/core'
+import { deferred, type Clock, type Deferred, type Network } from '@conclave/core'
 import { LinkError } from '../../base/link/link.ts'
 import { ServiceLink } from '../../base/link/service-link.ts'
 import type { ValueReply, ValueRequest } from './value-messages.ts'
@@ -17,19 +17,24 @@ export interface StallWatch {
   readonly onStall: (link: ValueLink) => void
 }
 
+/** Gives up on a node whose disk hangs, where no other node can answer instead. */
+export const GIVE_UP: StallWatch = { afterMs: 30_000, onStall: link => link.abandon() }
+
 /** A link on which each request waits for its reply. */
 export class ValueLink implements AsyncDisposable {
   readonly opened: Promise<void>
   readonly #link: ServiceLink
   readonly #opening = deferred()
-  readonly #watchStall: () => Timer | undefined
+  readonly #clock: Clock
+  readonly #stall: StallWatch | undefined
   #waiting: Deferred<Answer> | undefined
   #failure: LinkError | undefined
 
   constructor(network: Network, clock: Clock, { nodeId, host, port }: ValueHolder, stall?: StallWatch) {
     const endpoint = { host, port }
-    this.#watchStall = () => stall && clock.setTimer(stall.afterMs, () => stall.onStall(this))
-    this.opened = this.#watched(this.#opening.promise)
+    this.#clock = clock
+    this.#stall = stall
+    this.opened = this.#watched(this.#opening.promise, stall)
     this.#link = new ServiceLink(
       { network, clock, endpoint, nodeId, service: 'values' },
       {
@@ -40,11 +45,11 @@ export class ValueLink implements AsyncDisposable {
     )
   }
 
-  request(request: ValueRequest, lines: readonly string[] = []): Promise<Answer> {
+  request(request: ValueRequest, lines: readonly string[] = [], stall = this.#stall): Promise<Answer> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure)
     this.#waiting = deferred<Answer>()
     this.#link.send(request, lines)
-    return this.#watched(this.#waiting.promise)
+    return this.#watched(this.#waiting.promise, stall)
   }
 
   /** Closes the link, and fails the request in flight. */
@@ -64,9 +69,10 @@ export class ValueLink implements AsyncDisposable {
     this.#waiting?.reject(this.#failure)
   }
 
-  #watched<T>(answer: Promise<T>): Promise<T> {
-    const timer = this.#watchStall()
-    return timer === undefined ? answer : answer.finally(() => timer.cancel())
+  #watched<T>(answer: Promise<T>, stall: StallWatch | undefined): Promise<T> {
+    if (stall === undefined) return answer
+    const timer = this.#clock.setTimer(stall.afterMs, () => stall.onStall(this))
+    return answer.finally(() => timer.cancel())
   }
 }
 
@@ -74,7 +80,7 @@ export class ValueLink implements AsyncDisposable {
 export async function listValues(link: ValueLink): Promise<readonly string[] | undefined> {
   const names: string[] = []
   for (;;) {
-    const { reply, lines } = await link.request({ type: 'list', after: names.at(-1) ?? '' })
+    const { reply, lines } = await link.request({ type: 'list', after: names.at(-1) ?? '' }, [], GIVE_UP)
     if (reply.type !== 'found') return undefined
     if (lines.length === 0) return names
     names.push(...lines)
