@@ -58,4 +58,4 @@ const server = createServer((request, response) => {
   )
 })
 await service.register(server.listen(Number(process.env['PORT']), await reachableAddress(cluster.zk)))
-await Promise.all([shards.serve(), service.lead()])
+await Promise.all([shards.serve({ preferReachable: true }), service.lead(undefined, { preferReady: true })])

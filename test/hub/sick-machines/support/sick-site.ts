@@ -4,6 +4,7 @@ import { eventually, temporaryFolder } from '@conclave/testing'
 import { expect, onTestFailed } from 'vitest'
 import { MACHINES, NAMES, PATIENCE, ThreeMachines } from '../../../../bench/machines/three-machines.ts'
 import { QUICK_JAVA } from '../../../../bench/support/three-hubs.ts'
+import { root } from '../../../../scripts/workspaces.mjs'
 import { buildDiskTools, LoopDisk } from './loop-disk.ts'
 import { Traffic } from './traffic.ts'
 
@@ -45,6 +46,17 @@ export class SickSite extends ThreeMachines {
     const file = join(this.diskOf(machine), 'sync-delay')
     if (delayMs === 0) rmSync(file)
     else writeFileSync(file, String(delayMs))
+  }
+
+  /** Drops the packets that other machines send to these TCP ports. Needs the tag `nftables`. */
+  async block(machine: number, ports: string): Promise<void> {
+    const chain = 'add table inet test; add chain inet test in { type filter hook input priority 0; }'
+    const rule = `add rule inet test in iifname cable tcp dport ${ports} drop`
+    const nft = this.hosts.start(machine, [
+      join(root, '.cache/programs/nftables/run/nft'),
+      `${chain}; ${rule}`,
+    ])
+    expect((await nft.ended).code, nft.stderr).toBe(0)
   }
 
   /** Each later access to the machine's disk fails, until its next boot. */
