@@ -68,10 +68,10 @@ test(
           `umask 027; ${INSTALL}; conclave ensemble install --out /opt/conclave; chmod -R o= /opt/conclave`,
         ),
       ])
-      await expectRefusal(one, `${INIT} --memory 1535MiB`, 'needs 1536 MiB')
-      await expectRefusal(one, INIT.replace('host-3', 'hots-3'), 'hots-3 does not resolve')
       await expectRefusal(one, INIT, 'install the tarball conclave-zookeeper')
       await site.addMaven(0)
+      await expectRefusal(one, `${INIT} --memory 1535MiB`, 'needs 1536 MiB')
+      await expectRefusal(one, INIT.replace('host-3', 'hots-3'), 'hots-3 does not resolve')
       await one.run('systemd-run --unit squatter --socket-property ListenStream=7012 true')
       await expectRefusal(one, INIT, 'port 7012, which another program uses')
       await one.run('systemctl stop squatter.socket')

@@ -62,6 +62,7 @@ describe('storeless hubs', { timeout: 600_000 }, () => {
     await using cluster = await hubs.found()
     const queue = cluster.queue('q')
     expect((await hubs.operate('downgrade', '0.8.0')).stderr).toContain('its three hubs need a store first')
+    expect((await hubs.operate('downgrade', '0.9.0')).code).toBe(0)
     await hubs.kill(2)
     expect(await hubs.untilStatus('does not answer')).toContain('may not survive')
     const waiting = await cluster.queue('later').add('size', LARGE)
