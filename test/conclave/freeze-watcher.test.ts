@@ -9,8 +9,10 @@ import { quorumCheckOf } from '../../packages/conclave/src/cli/systemd/restart-i
 import { root } from '../architecture/repository.ts'
 
 const PROGRAM = `
+import { spawn } from 'node:child_process'
 import { roleInShippedUnit, startFreezeWatcher } from '@conclave/core'
 startFreezeWatcher({ what: 'the program', checkIntervalMs: 100, obstacleCommand: JSON.parse(process.argv[1]) })
+process.on('SIGWINCH', () => spawn('sh', ['-c', 'trap "echo resigned; exit" TERM; echo serves; sleep 600'], { stdio: 'inherit', detached: true }))
 process.on('SIGUSR2', () => { for (;;); })
 setInterval(() => console.log('role', roleInShippedUnit()), 50)
 `
@@ -37,9 +39,12 @@ test.each(['SIGSTOP', 'SIGUSR2'] as const)(
   'freeze watcher - kills a program that %s freezes',
   async signal => {
     const { program } = await watched()
+    program.signal('SIGWINCH')
+    await eventually(() => program.stdout.includes('serves'))
     program.signal(signal)
     expect(await program.ended).toMatchObject({ signal: 'SIGKILL' })
     expect(program.stderr).toContain('the program is frozen; killing it')
+    expect(program.stdout).toContain('resigned')
   },
 )
 

@@ -13,7 +13,8 @@ const MAX_SILENT_CHECKS = MAX_SILENCE_MS / CHECK_INTERVAL_MS + 1
 
 /**
  * It is a process, because SIGSTOP stops all threads. It is a shell, because that needs little memory, and no file of ours.
- * The heartbeat is SIGURG, which a shell ignores until it has set its trap.
+ * The heartbeat is SIGURG, which a shell ignores until it has set its trap. The children get SIGTERM shortly before the kill,
+ * so that replicas can resign. Otherwise systemd would kill them, and their roles would wait for their sessions to expire.
  */
 const WATCHER = `
 pid=$1 what=$2 interval=$3 limit=$4 silent=0
@@ -28,7 +29,10 @@ while sleep "$interval" && has_parent; do
   is_frozen && has_parent || continue
   if [ -z "$obstacle" ]; then
     echo "conclave: $what is frozen; killing it, so that it restarts" >&2
-    kill -s KILL "$pid"
+    read -r children </proc/$pid/task/$pid/children
+    for child in $children; do [ "$child" = $$ ] || kill -s TERM -- "-$child" || kill -s TERM "$child"; done 2>/dev/null
+    sleep "$interval"
+    has_parent && kill -s KILL "$pid"
     exit
   fi
   [ "$said" ] || echo "conclave: $what is frozen, but its restart must wait: $obstacle" >&2
