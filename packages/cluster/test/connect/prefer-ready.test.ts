@@ -143,6 +143,9 @@ test('preferReady - is off by default, and a failing work still rejects', async 
   const other = cluster.service('other')
   await other.register(http, { noticeMs: 0 })
   await expect(other.lead(undefined, { preferReady: 'yes' })).rejects.toThrow('preferReady must be')
+  await expect(other.shards(1, () => {}).serve({ preferReachable: 'yes' })).rejects.toThrow(
+    'preferReachable must be',
+  )
   await expect(
     other.lead(() => Promise.reject(new Error('no database')), { preferReady: true }),
   ).rejects.toThrow('no database')
