@@ -6,7 +6,8 @@ import { transform } from 'esbuild'
 const LINE_START = /^ +(?:\w+|[!-[\]-~])/gm
 /** The bundler names the source of each part, but an installation has no such file. */
 const SOURCE_NOTE = /^\/\/ packages\/\S+\.js$/gm
-const PROGRAM = /\/dist\/(program\/|bundle-task-thread\.js$)/
+const PROGRAM =
+  /\/dist\/(program\/|bundle-(task|proxy)-thread\.js$)|^(gateway|hub|registry|server|supervisor)\/dist\/bundle/
 
 export async function withTabs(code) {
   // Without white space, only the lines inside template literals are still indented. Their spaces are text.
@@ -17,7 +18,7 @@ export async function withTabs(code) {
     .replace(LINE_START, start => (inTexts.has(start) ? start : start.replaceAll('  ', '\t')))
 }
 
-/** Removes the white space of the programs that Conclave starts, which users never step into. Stack traces keep their names. */
+/** Removes the white space of Conclave's programs and servers, which users never step into. Stack traces keep their names. */
 export async function compactPrograms(files) {
   for (const [path, code] of files) {
     if (!PROGRAM.test(path)) continue
