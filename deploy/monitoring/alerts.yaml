@@ -90,7 +90,7 @@ groups:
 
       # Other rules cover the remaining checks.
       - alert: ConclaveHubProblem
-        expr: max by (job, hub, check) (conclave_hub_problems{check=~"disk|memory|clock|server"}) > 0
+        expr: max by (job, hub, check) (conclave_hub_problems{check=~"disk|memory|clock"}) > 0
         for: 2m
         labels: { severity: warning }
         annotations:

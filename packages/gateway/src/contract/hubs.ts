@@ -1,16 +1,6 @@
 import { z } from 'zod'
 
-export const HubCheck = z.enum([
-  'quorum',
-  'leader',
-  'store',
-  'disk',
-  'memory',
-  'clock',
-  'peer',
-  'identity',
-  'server',
-])
+export const HubCheck = z.enum(['quorum', 'leader', 'store', 'disk', 'memory', 'clock', 'peer', 'identity'])
 
 export const HubsHealth = z
   .object({

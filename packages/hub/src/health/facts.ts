@@ -18,7 +18,7 @@ export interface HealthReport {
   readonly lostLeader?: string | undefined
   /** Whether this hub has not confirmed that each large value has two copies, or a store. */
   readonly doubtsCopies?: boolean | undefined
-  /** Whether this hub has not finished a TLS handshake with its own server yet. */
+  /** Whether this hub's own server is silent, fails its TLS handshakes, or has not been tested yet. */
   readonly doubtsServer?: boolean | undefined
   /** Whether its disk stays slow, or hangs. */
   readonly hasSlowDisk?: boolean | undefined
@@ -63,7 +63,7 @@ export interface ServerFacts {
 export interface HubPeers {
   readonly self: string
   readonly others: readonly PeerFacts[]
-  readonly server: ServerFacts | undefined
+  readonly server?: ServerFacts | undefined
   /** Whether another process answers at this hub's own address. */
   readonly hasTwin: boolean
   /** The other hubs get this report from now on. */

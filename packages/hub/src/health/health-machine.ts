@@ -78,7 +78,7 @@ export class HealthMachine {
       })),
       lostLeader: problems.find(each => each.lostLeader !== undefined)?.lostLeader,
       doubtsCopies: facts.node?.copies && facts.node.copies.singles !== 0,
-      doubtsServer: facts.server && !facts.server.isTested,
+      doubtsServer: facts.server?.isTested === false || problems.some(({ key }) => key === 'server'),
       hasSlowDisk: isDiskSlow(facts),
     }
     const view = viewOf(facts, report)

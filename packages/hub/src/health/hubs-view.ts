@@ -38,5 +38,5 @@ export function viewOf({ name, kind, peers, node }: Facts, own: HealthReport): H
 function failureOf({ lastFailure }: PeerFacts): ToldProblem[] {
   if (lastFailure === undefined) return []
   const { cause, remedy } = lastFailure
-  return [{ check: 'server', cause: `the hub has exited with an error: ${cause}`, remedy, isRisk: true }]
+  return [{ check: 'peer', cause: `the hub has exited with an error: ${cause}`, remedy, isRisk: true }]
 }

@@ -124,7 +124,7 @@ export function isDiskSlow(facts: Facts): boolean {
 }
 
 function server(facts: Facts): Problem | undefined {
-  const common = { key: 'server', check: 'server', harm: Harm.none, isRisk: true, graceMs: 0 } as const
+  const common = { key: 'server', check: 'quorum', harm: Harm.none, isRisk: true, graceMs: 0 } as const
   if (facts.server?.isSilent === true)
     return {
       ...common,
@@ -290,8 +290,8 @@ function peerProblem(
         'open the ports between the hubs in both directions; if they are open, read the log of that hub',
       graceMs: 5_000,
     }
-  // A hub that reports a problem of its own server knows the cause better.
-  if (handshakeFailure !== undefined && report?.problems.some(({ check }) => check === 'server') !== true)
+  // A hub that doubts its own server knows the cause better.
+  if (handshakeFailure !== undefined && report?.doubtsServer !== true)
     return {
       cause: `the server of the hub ${name} fails a TLS handshake, so it cannot take part in an election (${handshakeFailure})`,
       remedy: 'check the clocks and the network of both machines; if they are sound, restart that hub',

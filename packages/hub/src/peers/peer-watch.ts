@@ -1,4 +1,4 @@
-import { nodeClock, sleep, type Network } from '@conclave/core'
+import { nodeClock, sleep, type Endpoint, type Network } from '@conclave/core'
 import type { HealthReport, HubPeers, PeerFacts, ServerFacts } from '../health/facts.ts'
 import { electionEndpointOf } from './election-links.ts'
 import type { Seen } from './founding.ts'
@@ -103,7 +103,13 @@ export class PeerWatch implements HubPeers {
     if (!lacksQuorum && nodeClock.nowMs() < dueAtMs && !this.#isHandshakeDue(peer)) return ROUND_MS
     const [quorum, election] = [portOf(peer, 'quorum'), portOf(peer, 'election')]
     const ports = [quorum, election]
-    const answers = await Promise.all([knock({ host: peer.host, port: quorum }), this.#tryElection(peer)])
+    const endpoint = await electionEndpointOf(peer, this.#talk.self).catch(() => undefined)
+    // The next question to that peer reports its name.
+    if (endpoint === undefined) return ROUND_MS
+    const answers = await Promise.all([
+      knock({ ...endpoint, port: quorum }),
+      this.#tryElection(peer, endpoint),
+    ])
     // The server of a serving hub listens on both ports, also as a follower (`hubZooCfg`). Any other hub may refuse without a firewall.
     const isServing = facts.report?.state === 'serving'
     const closed = ports.filter((_, i) => answers[i] === 'silent' || (answers[i] === 'refused' && isServing))
@@ -119,9 +125,7 @@ export class PeerWatch implements HubPeers {
   }
 
   /** Only knocks between two handshakes, because a handshake delays the server's election. */
-  async #tryElection(peer: Peer): Promise<KnockResult> {
-    const endpoint = await electionEndpointOf(peer, this.#talk.self).catch(() => undefined)
-    if (endpoint === undefined) return 'silent'
+  async #tryElection(peer: Peer, endpoint: Endpoint): Promise<KnockResult> {
     const wasClosed = this.#ports.get(peer)?.closedPorts?.includes(endpoint.port) === true
     if (wasClosed || !this.#isHandshakeDue(peer)) return knock(endpoint)
     const { port, failure } = await testElectionPort(this.#own.network, endpoint)

@@ -14,7 +14,14 @@ export interface ElectionTest {
   readonly failure?: string | undefined
 }
 
-export function knock(endpoint: Endpoint): Promise<KnockResult> {
+/** Knocks at each address of the name, so that a firewall for IPv6 hides no answer over IPv4. */
+export async function knock({ host, port }: Endpoint): Promise<KnockResult> {
+  const addresses = await nodeNetwork.lookup(host).catch(() => [])
+  const results = await Promise.all(addresses.map(address => knockAt({ host: address, port })))
+  return results.includes('open') ? 'open' : results.includes('refused') ? 'refused' : 'silent'
+}
+
+function knockAt(endpoint: Endpoint): Promise<KnockResult> {
   return new Promise(resolve => {
     const connection = nodeNetwork.connect(endpoint)
     const timer = nodeClock.setTimer(CONNECT_MS, () => connection.destroy())

@@ -94,7 +94,7 @@ function areHealthy(peers: readonly PeerFacts[]): boolean {
         report !== undefined &&
         (report.harm & (Harm.disk | Harm.clock)) === 0 &&
         report.doubtsServer !== true &&
-        !report.problems.some(({ check, about }) => check === 'server' || names.includes(about ?? '')),
+        !report.problems.some(({ about }) => names.includes(about ?? '')),
     )
   )
 }

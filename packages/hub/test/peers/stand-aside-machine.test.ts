@@ -79,7 +79,7 @@ test.for([
   [
     'fails its handshakes like another server',
     sick('handshake', 'follower'),
-    beside({ problems: [{ check: 'server' }] }),
+    beside({ doubtsServer: true }),
     false,
   ],
   [

@@ -1,7 +1,7 @@
 /** Something that is wrong with a hub. */
 export interface HubProblem {
   /** What is affected. Later releases may add values. */
-  readonly check: 'quorum' | 'leader' | 'store' | 'disk' | 'memory' | 'clock' | 'peer' | 'identity' | 'server'
+  readonly check: 'quorum' | 'leader' | 'store' | 'disk' | 'memory' | 'clock' | 'peer' | 'identity'
   readonly cause: string
   readonly remedy: string
 }
