@@ -44,6 +44,12 @@ const routes: Record<string, (id: string) => Promise<string>> = {
     const results = await Promise.all(ids.map(id => queue.task(id).result()))
     return ids.filter((id, at) => results[at] !== id.toUpperCase()).join()
   },
+  // Adds about 4 MiB to the backlog. Each input is too small to count as a large value.
+  async fill(id) {
+    const input = inputOf(id).slice(0, 20_000)
+    await Promise.all(Array.from({ length: 200 }, () => queue.add('shout', input, { delayMs: 86_400_000 })))
+    return id
+  },
   hold: id => queue.add('shout', inputOf(id), { id, delayMs: 86_400_000 }).then(() => id),
   release: id => queue.task(id).runNow().then(String),
   check: async id => String((await queue.task(id).result()) === inputOf(id).toUpperCase()),

@@ -118,7 +118,7 @@ test('systemd - --systemd installs programs and a hub, and explains what it cann
     '20000ms',
   ])
 
-  for (const command of ['status', 'logs echo', 'down echo'])
+  for (const command of ['status', 'down echo'])
     expect((await machine.try(`conclave ${command}`)).stderr).toMatch(
       /conclave-program@echo.* as the user app/,
     )

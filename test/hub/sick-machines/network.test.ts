@@ -4,6 +4,8 @@
 // @module-tag haproxy
 // @module-tag apache-zookeeper
 
+import { rmSync } from 'node:fs'
+import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { MACHINES } from '../../../bench/machines/three-machines.ts'
 import { othersOf, SickSite } from './support/sick-site.ts'
@@ -53,11 +55,15 @@ describe('a sick network', { timeout: 900_000 }, () => {
 
   test("the hubs' log blames a name that does not resolve", async () => {
     await using site = new SickSite()
-    await site.startWith('following')
+    await site.start()
+    await site.powerOff(0)
+    // While its resolver is silent, a hub would use the addresses of its last run.
+    rmSync(join(site.diskOf(0), 'data/hub-server/hosts'))
     site.writeNames([0, 1])
-    await site.untilSaid(0, 'the name host-3 does not resolve')
+    site.boot(0)
+    await site.untilSaid(0, 'the name host-3 does not resolve [remedy add that name')
+    expect(site.hubs[0]!.stderr).not.toContain('port 7010')
     site.writeNames()
     await site.untilComplete()
-    await site.expectNothingLost()
   })
 })

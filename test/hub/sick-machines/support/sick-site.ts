@@ -3,10 +3,10 @@ import { join } from 'node:path'
 import { eventually, temporaryFolder } from '@conclave/testing'
 import { expect, onTestFailed } from 'vitest'
 import { MACHINES, NAMES, PATIENCE, ThreeMachines } from '../../../../bench/machines/three-machines.ts'
+import { Traffic } from '../../../../bench/machines/traffic.ts'
 import { QUICK_JAVA } from '../../../../bench/support/three-hubs.ts'
 import { root } from '../../../../scripts/workspaces.mjs'
 import { buildDiskTools, LoopDisk } from './loop-disk.ts'
-import { Traffic } from './traffic.ts'
 
 export const ROLES = ['leading', 'following'] as const
 /** This machine is the worst case, because its server wins each tie in an election. */
@@ -99,8 +99,8 @@ export class SickSite extends ThreeMachines {
     const unserved = this.traffic.unserved(sinceMs)
     const seconds = ((unserved.at(-1)?.sentAtMs ?? sinceMs) - sinceMs) / 1_000
     const { length } = this.traffic.calls.filter(({ sentAtMs }) => sentAtMs >= sinceMs)
-    console.log(
-      `${what}: ${unserved.length} of ${length} calls unserved, the last after ${seconds.toFixed(1)} s`,
+    process.stdout.write(
+      `${what}: ${unserved.length} of ${length} calls unserved, the last after ${seconds.toFixed(1)} s\n`,
     )
   }
 

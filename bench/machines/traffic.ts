@@ -21,7 +21,7 @@ export class Traffic {
   #isStopped = false
 
   constructor(post: (path: string) => Promise<Response>) {
-    const send = async (call: Call) => {
+    const send = async (call: Call): Promise<void> => {
       const result = await post(`/${call.route}/id-${randomUUID()}`)
         .then(async response => ({ isOk: response.ok, text: await response.text() }))
         .catch((error: unknown) => ({ isOk: false, text: String(error) }))
@@ -58,7 +58,7 @@ export class Traffic {
   /** The answers of a leader to searches that were sent after a later leader had answered. */
   get staleAnswers(): string[] {
     const searches = this.calls.filter(({ route, isOk }) => route === 'leader' && isOk)
-    const tokenOf = ({ text }: Call) => BigInt(text!.split(' ')[1]!)
+    const tokenOf = ({ text }: Call): bigint => BigInt(text!.split(' ')[1]!)
     return searches
       .filter(call => searches.some(each => each.endedAtMs! < call.sentAtMs && tokenOf(each) > tokenOf(call)))
       .map(({ text }) => text!)
