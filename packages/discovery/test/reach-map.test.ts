@@ -43,6 +43,19 @@ test.each<[string, string[], string[], string[]]>([
   },
 )
 
+test.each<[string, string[][], boolean]>([
+  ['one witness is lost', [['c -a1 +c1']], true],
+  ['one witness is lost, and the map changes again', [['c -a1 +c1'], ['a +a1', 'c -a1 +c1']], true],
+  ['one witness withdraws its complaint', [['b +c1', 'c -a1 +c1']], false],
+  ['the lost witness returns without a complaint', [['c -a1 +c1'], ['b', 'c -a1 +c1']], false],
+  ['a further machine reaches it', [['c -a1 +c1', 'd +a1']], false],
+  ['a repair precedes a complaint of one machine', [['c +a1 +c1'], ['c -a1 +c1']], false],
+])('reach map - whether a blocked replica stays blocked if %s', (_, later, staysBlocked) => {
+  let map = mapOf('b -a1 +b1 +c1', 'c -a1 +b1 +c1')
+  for (const records of later) map = new ReachMap(mapOf(...records).records, map)
+  expect([map.isBlocked(at('a1')), map.isBetter(at('c1'), at('a1'))]).toEqual([staysBlocked, staysBlocked])
+})
+
 test('reach map - the pause doubles up to five minutes', () => {
   expect([0, 1, 2, 5, 6, 2_000].map(pauseAfter)).toEqual([0, 10_000, 20_000, 160_000, 300_000, 300_000])
 })

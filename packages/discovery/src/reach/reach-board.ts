@@ -42,7 +42,10 @@ export class ReachBoard {
   start(onChange: () => void): void {
     const update = (): void => {
       const znodes = [...this.#cache.current.values()]
-      this.map = new ReachMap(znodes.flatMap(({ data }) => decodeReachRecord(data) ?? []))
+      this.map = new ReachMap(
+        znodes.flatMap(({ data }) => decodeReachRecord(data) ?? []),
+        this.map,
+      )
       this.recentMoves = znodes.filter(({ path }) => baseName(path).startsWith(MOVE_PREFIX)).length
       onChange()
     }

@@ -16,9 +16,20 @@ export function pauseAfter(recentMoves: number): number {
 /** Who reaches whom among the replicas of a service, and what follows from that. It is empty while all calls connect. */
 export class ReachMap {
   readonly records: readonly ReachRecord[]
+  /**
+   * The last records of machines that have gone, with only those complaints that a living machine confirms. So a
+   * blocked replica stays blocked after the loss of one of its two witnesses.
+   */
+  readonly #legacies: readonly ReachRecord[]
 
-  constructor(records: readonly ReachRecord[] = []) {
+  constructor(records: readonly ReachRecord[] = [], previous?: ReachMap) {
     this.records = records
+    const confirmed = new Set(records.flatMap(({ unreached }) => unreached))
+    this.#legacies = (previous === undefined ? [] : [...previous.records, ...previous.#legacies])
+      .filter(({ machine }) => !records.some(each => each.machine === machine))
+      .map(record => ({ ...record, unreached: record.unreached.filter(target => confirmed.has(target)) }))
+      .filter(({ unreached }) => unreached.length > 0)
+      .slice(0, MIN_COMPLAINTS)
   }
 
   /** Whether two other machines cannot reach the replica. */
@@ -39,17 +50,19 @@ export class ReachMap {
 
   /** Whether the machine cannot reach the leader, although another machine does. The leader's own machine proves nothing. */
   isCutOff(machine: string, leader: Address): boolean {
-    return (
-      this.cannotReach(machine, leader) &&
-      this.#othersThan(leader).some(({ reached }) => reached.includes(targetOf(leader)))
-    )
+    return this.cannotReach(machine, leader) && this.#isReached(leader)
   }
 
   #complaintsAbout(replica: Address): ReachRecord[] {
-    return this.#othersThan(replica).filter(({ unreached }) => unreached.includes(targetOf(replica)))
+    const legacies = this.#isReached(replica) ? [] : this.#legacies
+    return [...this.records, ...legacies].filter(
+      ({ machine, unreached }) => machine !== replica.address && unreached.includes(targetOf(replica)),
+    )
   }
 
-  #othersThan({ address }: Address): ReachRecord[] {
-    return this.records.filter(({ machine }) => machine !== address)
+  #isReached(replica: Address): boolean {
+    return this.records.some(
+      ({ machine, reached }) => machine !== replica.address && reached.includes(targetOf(replica)),
+    )
   }
 }
