@@ -1,6 +1,8 @@
 // @module-tag ci
 
+import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
+import { createServer } from 'node:net'
 import { serveProbes, type Endpoint } from '@conclave/core'
 import { eventually, TestProcess } from '@conclave/testing'
 import { expect, onTestFinished, test } from 'vitest'
@@ -74,22 +76,45 @@ test('freeze watcher - is replaced if it dies, and exits after its program', asy
   })
 })
 
+const FOLLOWING = 'zk_server_state\tfollower\n'
+const leading = (followers: number) => `zk_server_state\tleader\nzk_synced_followers\t${followers}\n`
+
 test.each([
-  ['both other hubs are ready', true],
-  ['no other hub is ready', false],
-])('freeze watcher - spares a hub whose server the quorum may need, until %s', async (_, isReady) => {
-  const ready = [true, false]
-  const others: Endpoint[] = []
-  for (const index of [0, 1]) {
-    const probes = await serveProbes({ host: '127.0.0.1', port: 0 }, { isReady: () => ready[index]! })
-    onTestFinished(() => probes.close())
-    others.push(probes.endpoint)
-  }
-  const { program } = await watched(quorumCheckOf(others))
+  ['both other hubs are ready', [true, false], FOLLOWING, [true, true], FOLLOWING],
+  ['its server is outside the quorum', [false, false], FOLLOWING, [false, false], 'not currently serving'],
+  ['its server leads both others', [true, false], leading(1), [true, false], leading(2)],
+])(
+  'freeze watcher - spares a hub whose server the quorum may need, until %s',
+  async (_, ready, figures, readyLater, figuresLater) => {
+    const otherHubs: Endpoint[] = []
+    for (const index of [0, 1]) {
+      const probes = await serveProbes({ host: '127.0.0.1', port: 0 }, { isReady: () => ready[index]! })
+      onTestFinished(() => probes.close())
+      otherHubs.push(probes.endpoint)
+    }
+    const zooKeeper = createServer(socket =>
+      socket
+        .on('error', () => {})
+        .resume()
+        .end(figures),
+    ).listen(0, '127.0.0.1')
+    await once(zooKeeper, 'listening')
+    onTestFinished(() => void zooKeeper.close())
+    const server = { host: '127.0.0.1', port: zooKeeper.address().port }
+    const { program } = await watched(quorumCheckOf({ server, otherHubs }))
+    program.signal('SIGSTOP')
+    await eventually(() => program.stderr.includes(`:${otherHubs[ready.indexOf(false)]!.port} is not ready`))
+    await outlastLimit()
+    expect([program.isRunning, program.stderr.match(/must wait/g)!.length]).toEqual([true, 1])
+    ready = readyLater
+    figures = figuresLater
+    expect(await program.ended).toMatchObject({ signal: 'SIGKILL' })
+  },
+)
+
+test('freeze watcher - a check that fails kills nothing', async () => {
+  const { program } = await watched(['false'])
   program.signal('SIGSTOP')
-  await eventually(() => program.stderr.includes(`because the hub 127.0.0.1:${others[1]!.port} is not ready`))
-  await outlastLimit()
-  expect([program.isRunning, program.stderr.match(/must wait/g)!.length]).toEqual([true, 1])
-  ready.fill(isReady)
-  expect(await program.ended).toMatchObject({ signal: 'SIGKILL' })
+  await eventually(() => program.stderr.includes('must wait: the check before it has failed'))
+  expect(program.isRunning).toBe(true)
 })

@@ -25,7 +25,7 @@ has_parent() { read -r _ _ _ parent _ </proc/$$/stat && [ "$parent" = "$pid" ]; 
 while sleep "$interval" && has_parent; do
   silent=$((silent + 1))
   is_frozen || continue
-  obstacle=$("$@")
+  obstacle=$("$@") || obstacle="the check before it has failed"
   is_frozen && has_parent || continue
   if [ -z "$obstacle" ]; then
     echo "conclave: $what is frozen; killing it, so that it restarts" >&2
@@ -43,7 +43,7 @@ done`
 export interface FreezeWatcherOptions {
   /** Names this process in the log, such as `the hub`. */
   readonly what: string
-  /** A command that runs before the kill. It postpones the kill by printing a reason. */
+  /** A command that runs before the kill. It postpones the kill by printing a reason, or by failing. */
   readonly obstacleCommand?: readonly string[] | undefined
   /** The limit of silence scales with it. Default 2,000. */
   readonly checkIntervalMs?: number | undefined

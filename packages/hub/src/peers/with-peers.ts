@@ -7,7 +7,7 @@ import { bucketAccessOf, type HubOptions } from '../hub-options.ts'
 import { memoryWarning, planMemory } from './memory-plan.ts'
 import { recallAddresses } from './peer-addresses.ts'
 import { PeerFolder } from './peer-folder.ts'
-import { findSelf, listenHostOf, parsePeers } from './peer-list.ts'
+import { findSelf, listenHostOf, loopbackOf, parsePeers, portOf } from './peer-list.ts'
 import { parseSecrets } from './peer-secret.ts'
 import type { PeerServerOptions } from './peer-server.ts'
 import { checkSingleData } from './single-data.ts'
@@ -35,6 +35,8 @@ export interface Peering extends PeerServerOptions {
   readonly openS3: OpenS3
   /** Where the hub listens for applications. */
   readonly listen: Endpoint
+  /** Where the hub reaches its own ZooKeeper. */
+  readonly server: Endpoint
 }
 
 /** Throws `UsageError` and `NewerFormatError`. @internal */
@@ -57,7 +59,8 @@ export async function resolvePeering(options: Placed, given: PeerOptions): Promi
   const installation = installedZooKeeper()
   if (store && !store.includes('://')) await nodeDisk.makeFolder(store)
   const listen = { host: options.host || listenHostOf(self), port: self.port }
-  return { peers, self, secrets, installation, memoryBytes, openS3, listen }
+  const server = { host: loopbackOf(self), port: portOf(self, 'client') }
+  return { peers, self, secrets, installation, memoryBytes, openS3, listen, server }
 }
 
 /** Returns the options of one of three hubs. Throws `UsageError`. @internal */

@@ -3,7 +3,7 @@ import { join, resolve } from 'node:path'
 import { setFlagsFromString } from 'node:v8'
 import type { Command } from 'commander'
 import { DEFAULT_HUB_PORT } from '@conclave/client'
-import { codeOf, formatEndpoint, forShell, nodeDisk, UsageError, type Endpoint } from '@conclave/core'
+import { codeOf, formatEndpoint, forShell, nodeDisk, UsageError } from '@conclave/core'
 import {
   parsePresets,
   resolvePeering,
@@ -34,7 +34,7 @@ import { variable } from '../../../api/settings.ts'
 import { accessOf, auditLogger } from '../../input/access-options.ts'
 import { variablesOf } from '../../input/variables.ts'
 import { aborted } from '../../interrupt.ts'
-import { restartIfFrozen } from '../../systemd/restart-if-frozen.ts'
+import { restartIfFrozen, type QuorumEndpoints } from '../../systemd/restart-if-frozen.ts'
 import { takeStartReport } from '../../systemd/start-report.ts'
 import { print } from '../../terminal/line-writer.ts'
 import { say } from '../../terminal/output.ts'
@@ -76,8 +76,11 @@ async function runPeer(
     if (signal.aborted) return
     say('Both peers are ready, so this hub restarts as one of three.')
   }
-  const others = peering.peers.filter(peer => peer !== peering.self)
-  await runHub(withDashboard(await withPeers(options, peering), values), signal, aborted, others)
+  const otherHubs = peering.peers.filter(peer => peer !== peering.self)
+  await runHub(withDashboard(await withPeers(options, peering), values), signal, aborted, {
+    server: peering.server,
+    otherHubs,
+  })
 }
 
 /** Runs a hub until the signal aborts, or `until` resolves. `ended` aborts when the hub stops for any reason. */
@@ -85,9 +88,9 @@ async function runHub(
   options: HubOptions,
   signal: AbortSignal,
   until: (ended: AbortSignal) => Promise<void> = aborted,
-  otherHubs: readonly Endpoint[] = [],
+  quorum?: QuorumEndpoints,
 ): Promise<void> {
-  using _watcher = options.ensemble && restartIfFrozen('the hub', otherHubs)
+  using _watcher = options.ensemble && restartIfFrozen('the hub', quorum)
   await using _lock = options.ensemble && (await lockFolder(options.dataDir))
   closeServerFolder(options.dataDir)
   await using hub = await startHub({ ...options, signal }).catch((error: Error) => {
