@@ -32,6 +32,8 @@ export interface PeerFacts {
   readonly failure?: string | undefined
   /** Whether the answer has come, but does not fit this hub. */
   readonly isMismatch?: boolean | undefined
+  /** Whether its server has no data, and thus no vote. */
+  readonly isEmpty?: boolean | undefined
   readonly isUnresolved?: boolean | undefined
   /** Why that hub has ended, until it finishes a start. */
   readonly lastFailure?: Pick<HubProblem, 'cause' | 'remedy'> | undefined
@@ -50,12 +52,12 @@ export interface PeerFacts {
   readonly reaches?: 'self' | 'another' | 'nobody' | undefined
 }
 
-/** A hub's own Apache ZooKeeper, while it runs. */
+/** A hub's own Apache ZooKeeper. */
 export interface ServerFacts {
   readonly isSilent: boolean
   /** Why the other servers could not connect for an election. */
   readonly handshakeFailure: string | undefined
-  /** Whether it has finished a TLS handshake since its start. */
+  /** Whether it runs, and has finished a TLS handshake since its start. */
   readonly isTested: boolean
 }
 

@@ -49,8 +49,8 @@ export class PeerWatch implements HubPeers {
     }))
   }
 
-  get server(): ServerFacts | undefined {
-    return this.#own.facts()
+  get server(): ServerFacts {
+    return this.#own.facts() ?? { isSilent: false, handshakeFailure: undefined, isTested: false }
   }
 
   set report(report: HealthReport) {
@@ -81,8 +81,9 @@ export class PeerWatch implements HubPeers {
     const { seen, ...facts } = await this.#talk.ask(peer)
     const failure = seen.problem && (seen.refusal?.message ?? `the hub ${peer.name} ${seen.problem}`)
     const isMismatch = seen.problem !== undefined && seen.isMismatch
+    const isEmpty = seen.problem === undefined && seen.data !== 'shared'
     if (failure !== undefined) this.#handshakes.delete(peer)
-    this.#facts.set(peer, { name: peer.name, nodeId: nodeIdOf(peer), failure, isMismatch, ...facts })
+    this.#facts.set(peer, { name: peer.name, nodeId: nodeIdOf(peer), failure, isMismatch, isEmpty, ...facts })
     return seen
   }
 
@@ -113,7 +114,7 @@ export class PeerWatch implements HubPeers {
     // The server of a serving hub listens on both ports, also as a follower (`hubZooCfg`). Any other hub may refuse without a firewall.
     const isServing = facts.report?.state === 'serving'
     const closed = ports.filter((_, i) => answers[i] === 'silent' || (answers[i] === 'refused' && isServing))
-    const doBothRun = this.server !== undefined && answers[1] === 'open'
+    const doBothRun = this.#own.facts() !== undefined && answers[1] === 'open'
     // Linux limits the rate of ICMP errors, so a port that a firewall rejects is silent at times.
     const quorumPort = doBothRun ? { port: quorum, isOpen: answers[0] === 'open' } : undefined
     this.#ports.set(peer, { closedPorts: closed, quorumPort })

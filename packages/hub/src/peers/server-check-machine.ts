@@ -62,6 +62,11 @@ export class ServerCheckMachine {
     this.#silence = undefined
   }
 
+  /** A server that takes writes is not frozen, even if it accepts no new connection. */
+  onWrite(): void {
+    this.#silence = undefined
+  }
+
   onSilence(): void {
     this.#silence ??= { cpuMs: undefined, forMs: 0 }
   }

@@ -80,7 +80,7 @@ export class StandAsideMachine {
 }
 
 /** A hub has a quorum only if its own server has just applied a write, so that server has caught up. */
-function hasQuorum({ report }: PeerFacts): boolean {
+function hasQuorum({ report }: Pick<PeerFacts, 'report'>): boolean {
   return report !== undefined && (report.harm & Harm.out) === 0
 }
 
@@ -90,8 +90,9 @@ function areHealthy(peers: readonly PeerFacts[]): boolean {
   return (
     peers.length === 2 &&
     peers.every(
-      ({ report }) =>
+      ({ report, isEmpty }) =>
         report !== undefined &&
+        (isEmpty !== true || hasQuorum({ report })) &&
         (report.harm & (Harm.disk | Harm.clock)) === 0 &&
         report.doubtsServer !== true &&
         !report.problems.some(({ about }) => names.includes(about ?? '')),

@@ -136,6 +136,7 @@ class Supervisor implements ServerSupervisor {
 
   onQuorum(): void {
     this.#failedStarts = 0
+    this.server.checks.onWrite()
     // The next quorum tries again.
     this.#folder.finishFounding().catch(() => {})
     this.#mark

@@ -42,9 +42,9 @@ test.for([
   expect(silent(mode, 60_000, cpuMsAt).isFrozen).toBe(isFrozen)
 })
 
-test('server check - an answer ends the silence', () => {
+test.for(['onAnswer', 'onWrite'])('server check - %s ends the silence', event => {
   const machine = silent('leader', SILENCE.frozenMs - 1_000, () => 0)
-  machine.onAnswer('looking')
+  machine[event]('looking')
   machine.onTick(SILENCE.frozenMs, 0)
   expect([machine.facts.isSilent, machine.isFrozen]).toEqual([false, false])
 })

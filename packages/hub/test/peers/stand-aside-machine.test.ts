@@ -72,6 +72,12 @@ test.for([
     [peer('a', 0, NO_QUORUM), { name: 'b' }],
     false,
   ],
+  [
+    'is slow in an election beside an empty server',
+    sick('disk', 'looking'),
+    [peer('a', 0, NO_QUORUM), { ...peer('b', 0, NO_QUORUM), isEmpty: true }],
+    false,
+  ],
   ['is slow beside a server that lags', sick('disk', 'leader'), beside(NO_QUORUM), false],
   ['is slow beside another slow disk', sick('disk', 'leader'), beside({ harm: Harm.disk }), false],
   ['is slow beside a wrong clock', sick('disk', 'leader'), beside({ harm: Harm.clock }), false],
