@@ -322,7 +322,7 @@ export class ValueClient {
     }
     const slowNodes = this.#peerCopies?.slowNodes
     const stall = hedge && slowNodes?.watch(place, link => hedge.onStall(() => link.abandon()))
-    return this.#visit(place, transfer, stall ?? (slowNodes && GIVE_UP))
+    return this.#visit(place, transfer, stall ? { ...stall, next: GIVE_UP } : slowNodes && GIVE_UP)
   }
 
   /** Returns which of these values a node has, by name. Returns `undefined` if the node is leaving or cannot be reached. */

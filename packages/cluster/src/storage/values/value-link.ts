@@ -15,6 +15,8 @@ export interface StallWatch {
   readonly afterMs: number
   /** The link stays open, unless this calls `abandon`. */
   readonly onStall: (link: ValueLink) => void
+  /** A further watch, with a longer limit. */
+  readonly next?: StallWatch
 }
 
 /** Gives up on a node whose disk hangs, where no other node can answer instead. */
@@ -72,7 +74,10 @@ export class ValueLink implements AsyncDisposable {
   #watched<T>(answer: Promise<T>, stall: StallWatch | undefined): Promise<T> {
     if (stall === undefined) return answer
     const timer = this.#clock.setTimer(stall.afterMs, () => stall.onStall(this))
-    return answer.finally(() => timer.cancel())
+    return this.#watched(
+      answer.finally(() => timer.cancel()),
+      stall.next,
+    )
   }
 }
 

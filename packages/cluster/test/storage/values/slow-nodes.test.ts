@@ -71,3 +71,13 @@ test('slow nodes - a hub that hangs counts as unreachable after 30 s', async () 
   expect(await within(scene, 29_000, asked)).toBe('waiting')
   expect(await within(scene, 2_000, asked)).toEqual([undefined, undefined, undefined])
 })
+
+test('slow nodes - a write does not wait for a hub that hangs once a third hub is back', async () => {
+  await using scene = await ValueScene.start('hub@a', 'hub@b')
+  scene.node('hub@b').stall = never
+  const written = clientOf(scene).replicate('job', () => chunksOf('x'))
+  const holders = written.then(reference => reference!.places.map(({ nodeId }) => nodeId))
+  expect(await within(scene, 5_000, holders)).toBe('waiting')
+  await scene.join('hub@c')
+  expect(await within(scene, 30_000, holders)).toEqual(['hub@a', 'hub@c'])
+})
