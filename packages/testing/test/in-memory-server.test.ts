@@ -102,8 +102,8 @@ describe('in-memory server - the clock', () => {
 
   test('in-memory server - sessions expire only while the clock runs', async () => {
     await using server = await inMemoryServer({ tickTimeMs: 10 })
-    await using session = await RawSession.connect(server.endpoint, { timeoutMs: 20 })
     server.stopClock()
+    await using session = await RawSession.connect(server.endpoint, { timeoutMs: 20 })
     await using beside = await inMemoryServer({ tickTimeMs: 10 })
     await using ordinary = await RawSession.connect(beside.endpoint, { timeoutMs: 100 })
     await ordinary.ended
