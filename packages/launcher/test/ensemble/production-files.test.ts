@@ -21,6 +21,7 @@ test('production - all servers have the same settings, and their own id', () => 
     'tickTime=2000',
     'initLimit=10',
     'syncLimit=5',
+    'connectToLearnerMasterLimit=2',
     'leader.closeSocketAsync=true',
     'learner.closeSocketAsync=true',
     'tcpKeepAlive=true',
