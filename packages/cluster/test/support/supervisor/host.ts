@@ -331,18 +331,22 @@ export class Host {
     if (effects.length > 0 || event.type === 'resolved' || event.type === 'desired')
       this.#hasChanged = this.world.hasChanged = true
     for (const effect of effects) this.#run(effect)
-    for (const effect of effects) if (effect.type === 'drain') this.#checkStop(effect.replica, before)
+    for (const effect of effects) if (effect.type === 'drain') this.#checkStop(effect.replica, before, event)
     if (effects.some(({ type }) => PROGRESS.has(type))) this.world.onProgress()
   }
 
-  #checkStop({ id }: ReplicaView, routedBefore: readonly SimulatedProcess[]): void {
+  #checkStop({ id }: ReplicaView, routedBefore: readonly SimulatedProcess[], event: SupervisorEvent): void {
     const { expectsFailOpen, hasDatabase, options } = this.world
     const process = this.processes.get(id)
     if (!expectsFailOpen || sizeOf(this.supervisor.desire!) === 0 || process === undefined) return
     const overlaps = options.settings?.overlap !== false
+    // A successor that fails as the leader has failed its trial. It must yield to its predecessor, even to an unready one.
+    const report =
+      event.type === 'replica' && event.event.type === 'reported' ? event.event.report : undefined
+    const hasFailedTrial = report?.type === 'resigned' && !process.replica.isInstalled
     if (overlaps && process.isFit && routedBefore.includes(process))
       assert(
-        this.routed.some(({ isFit }) => isFit),
+        this.routed.some(({ isFit }) => isFit || hasFailedTrial),
         'invariant 2: the last ready replica of a host stays',
       )
     if (!hasDatabase && process.replica.isInstalled && process.replica.problem?.startsWith('a check fails'))
