@@ -7,7 +7,7 @@ import { codeOf } from '@conclave/core'
 import { connectCluster, NotLeaderError, reachableAddress } from 'conclave'
 
 const cluster = await connectCluster({ closeOnSignal: true })
-const service = cluster.service('shop')
+const service = cluster.service('shop', { preferReachable: true })
 const shards = service.shards(16, () => undefined)
 const queue = cluster.queue('q')
 

@@ -9,7 +9,7 @@ const { connectCluster, reachableAddress } = await import(
   pathToFileURL(`${BUILD}/packages/conclave/dist/bundle.js`).href
 )
 const cluster = await connectCluster({ closeOnSignal: true })
-const shop = cluster.service('shop')
+const shop = cluster.service('shop', PREFERS ? { preferReachable: true } : {})
 const shards = shop.shards(6, () => {})
 const self = `${hostname()}:${PORT}`
 const KEYS = Array.from({ length: 100 }, (_, key) => String(key))

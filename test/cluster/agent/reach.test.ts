@@ -99,7 +99,7 @@ test('reach - a machine that is cut off from the leader fails its check, and rec
   await eventually(async () => expect(await site.records()).toEqual({}), PATIENCE)
   expect(await site.ask(1, '/search')).toBe(term)
 
-  // Neither does a dead leader.
+  // A dead leader fails no other machine's check.
   site.hosts.disconnect(leader.machine)
   await eventually(async () => expect(replicaIn(await site.ask(1, '/search')).machine).not.toBe(0), PATIENCE)
   for (const check of checks.slice(1)) expect(await check.stop()).toEqual([])

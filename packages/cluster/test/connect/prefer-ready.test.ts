@@ -143,6 +143,7 @@ test('preferReady - is off by default, and a failing work still rejects', async 
   const other = cluster.service('other')
   await other.register(http, { noticeMs: 0 })
   await expect(other.lead(undefined, { preferReady: 'yes' })).rejects.toThrow('preferReady must be')
+  expect(() => cluster.service('third', { preferReachable: 'yes' })).toThrow('preferReachable must be')
   await expect(other.shards(1, () => {}).serve({ preferReachable: 'yes' })).rejects.toThrow(
     'preferReachable must be',
   )

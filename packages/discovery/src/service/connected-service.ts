@@ -65,6 +65,7 @@ const OPTIONS: OptionNames<ServiceOptions> = {
   ...PROVIDER_OPTIONS,
   format: true,
   prefetch: true,
+  preferReachable: true,
   transport: true,
 }
 
@@ -89,7 +90,8 @@ const REGISTER_OPTIONS: OptionNames<ServiceRegisterOptions> = {
 export class ConnectedService implements StreamingService {
   readonly name: string
   readonly #zk: ZooKeeper
-  readonly #options: Omit<ServiceOptions, 'format' | 'prefetch' | 'transport'>
+  readonly #options: Omit<ServiceOptions, 'format' | 'prefetch' | 'preferReachable' | 'transport'>
+  readonly #prefersReachable: boolean
   readonly #paths: ServicePaths
   readonly #registry: ServiceRegistry
   readonly #leader: ServiceLeader
@@ -105,8 +107,15 @@ export class ConnectedService implements StreamingService {
 
   constructor(zk: ZooKeeper, path: string, options: ServiceOptions = {}) {
     checkOptions('service', options, OPTIONS)
-    const { format, prefetch = false, transport: _transport, ...providerOptions } = options
+    const {
+      format,
+      prefetch = false,
+      preferReachable = false,
+      transport: _transport,
+      ...providerOptions
+    } = options
     if (typeof prefetch !== 'boolean') throw new UsageError('prefetch must be true or false')
+    if (typeof preferReachable !== 'boolean') throw new UsageError('preferReachable must be true or false')
     if (typeof options.strategy === 'string')
       throw new UsageError('strategy must be a function, such as roundRobin()')
     this.#transport = transportOf(zk, options)
@@ -115,6 +124,7 @@ export class ConnectedService implements StreamingService {
     const election = electionOf(serviceNameOf(path))
     this.#zk = zk
     this.#options = providerOptions
+    this.#prefersReachable = preferReachable
     this.#registry = new ServiceRegistry(zk, basePath, { format })
     this.#paths = { election, instances: path }
     this.#leader = new ServiceLeader(zk, this.#paths, this.name)
@@ -327,7 +337,7 @@ export class ConnectedService implements StreamingService {
       ...requestContextOf(provider),
       isBlocked: instance => {
         const survey = this.#leader.candidacy?.survey
-        return survey?.map.cannotReach(survey.own.address, instance) === true
+        return this.#prefersReachable && survey?.map.cannotReach(survey.own.address, instance) === true
       },
     }
     // Skip the probes for a custom fetch, which may reach the instances through a proxy.

@@ -15,6 +15,11 @@ export interface ServiceOptions extends ServiceProviderOptions, ServiceRegistryO
   /** Loads the instances at once, so that even the first `fetch` or `fetchAll` works during an outage of the servers. Default `false`. */
   readonly prefetch?: boolean | undefined
   /**
+   * Whether `fetch` turns to another instance if this replica's machine is known not to reach the first, and `fetchAll`
+   * waits only 1.5 s for a connection to such an instance. Default `false`.
+   */
+  readonly preferReachable?: boolean | undefined
+  /**
    * `'http'` sends calls with `node:http`, which needs much less CPU time. It bypasses the global `fetch`, with its stubs,
    * dispatcher and proxy. A call with an option that only `fetch` supports still uses `fetch`. Default `'fetch'`.
    */
