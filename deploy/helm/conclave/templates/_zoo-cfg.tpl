@@ -3,6 +3,7 @@ dataDir=/data
 tickTime=2000
 initLimit=10
 syncLimit=5
+connectToLearnerMasterLimit=2
 extendedTypesEnabled=true
 autopurge.snapRetainCount=3
 autopurge.purgeInterval=1
