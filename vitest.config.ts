@@ -1,34 +1,41 @@
+import { readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
+import { relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { defineConfig } from 'vitest/config'
+import { BaseSequencer, type TestSpecification } from 'vitest/node'
 import { NEEDS } from './scripts/needs.mjs'
+import { runsAlone, secondsOf } from './scripts/test/durations.mjs'
 import { readSources } from './scripts/test/sources.mjs'
-import { filesOfShard, mayHaveTier, TIERS } from './scripts/test/tiers.mjs'
+import { mayHaveTier, TIERS } from './scripts/test/tiers.mjs'
 
-const { CONCLAVE_TEST_TIER: tier, CONCLAVE_TEST_SHARD: shard, NODE_EXTRA_CA_CERTS } = process.env
+const { CONCLAVE_TEST_TIER: tier, CONCLAVE_TEST_PLAN: plan, NODE_EXTRA_CA_CERTS } = process.env
 // Node.js parses these certificates at every start, which takes as long as the rest of the start. Only npm needs them.
 if (NODE_EXTRA_CA_CERTS !== undefined) {
   process.env.NPM_EXTRA_CA_CERTS = NODE_EXTRA_CA_CERTS
   delete process.env.NODE_EXTRA_CA_CERTS
 }
 
-const ofTier = readSources().filter(
-  file => file.path.endsWith('.test.ts') && (tier === undefined || mayHaveTier(file, tier)),
-)
-const files = shard === undefined ? ofTier : filesOfShard(ofTier, Number(shard))
+/** `scripts/test/run-vitest.mjs` may limit the files. */
+const { paths }: { paths?: string[] } = plan === undefined ? {} : JSON.parse(readFileSync(plan, 'utf8'))
+const files = readSources()
+  .filter(file => file.path.endsWith('.test.ts') && (tier === undefined || mayHaveTier(file, tier)))
+  .filter(({ path }) => paths?.includes(path) ?? true)
 
-/** These files run three Java servers and about 20 busy processes, which would starve any other file. */
-const ALONE = [
-  'test/cluster/node/faults/faults.test.ts',
-  'test/hub/machine-events.test.ts',
-  'test/hub/sick-machines/',
-]
+/** Starts the longest files first, so that no worker is idle at the end. */
+class LongestFirst extends BaseSequencer {
+  override async sort(specs: TestSpecification[]): Promise<TestSpecification[]> {
+    const secondsFor = ({ project, moduleId }: TestSpecification): number =>
+      secondsOf(relative(project.config.root, moduleId))
+    return (await super.sort(specs)).sort((a, b) => secondsFor(b) - secondsFor(a))
+  }
+}
 
 /** A file that replaces a module cannot share its process, and needs Vite. The tests in `test` need Linux. */
 function projectOf({ path, text }: { path: string; text: string }): string | undefined {
   if (path.startsWith('packages/')) return text.includes('/virtual-modules.ts') ? 'system' : 'unit'
   if (process.platform !== 'linux' && tier !== undefined) return undefined
-  return ALONE.some(start => path.startsWith(start)) ? 'alone' : 'system'
+  return runsAlone(path) ? 'alone' : 'system'
 }
 
 function settingsOf(name: string) {
@@ -67,18 +74,18 @@ const projects = [
       isolate: false,
     },
   },
-  // A new worker costs a second. But a shard's files vary, and a leak between two of them would be hard to repeat.
+  // A new worker costs a second. But the files of a CI run vary, and a leak between two of them would be hard to repeat.
   { test: { ...settingsOf('system'), isolate: tier !== 'quick' } },
   { test: { ...settingsOf('alone'), maxWorkers: 1, sequence: { groupOrder: 1 } } },
 ]
 
-/** `scripts/test/previous-release.mjs` names a checkout of that release, and its selected tests. */
-function previousProjects({ folder, files: paths }: { folder: string; files: string[] }) {
+/** `scripts/test/previous-release.mjs` names a checkout of that release. */
+function previousProjects(folder: string) {
   return ['system', 'alone'].map((name, groupOrder) => ({
     test: {
       ...settingsOf(name),
       root: folder,
-      include: paths.filter(path => projectOf({ path, text: '' }) === name),
+      include: paths!.filter(path => projectOf({ path, text: '' }) === name),
       // Each run has a new folder, so a cache would only grow.
       experimental: { fsModuleCache: false },
       sequence: { groupOrder },
@@ -93,6 +100,7 @@ export default defineConfig({
   test: {
     // More workers than cores starve the tests' servers, and sessions expire.
     maxWorkers: availableParallelism(),
+    ...(tier === 'full' && { sequence: { sequencer: LongestFirst } }),
     tags: [
       ...Object.entries(TIERS).map(([name, description]) => ({ name, description })),
       ...Object.entries(NEEDS).map(([name, { requires }]) => ({
@@ -100,6 +108,6 @@ export default defineConfig({
         description: `Requires ${requires}.`,
       })),
     ],
-    projects: previous === undefined ? projects : previousProjects(JSON.parse(previous)),
+    projects: previous === undefined ? projects : previousProjects(previous),
   },
 })

@@ -11,19 +11,11 @@ export function lint() {
 
 export function checkFormat(paths) {
   const flags = ['--check', '--log-level=warn', '--ignore-unknown']
-  return check('format', 'prettier/bin/prettier.cjs', [...flags, 'package.json', ...paths])
-}
-
-/** The files that differ from the upstream branch, or from the last commit. Prettier needs a minute for all files. */
-export function changedFiles() {
-  const git = (...words) => spawnSync('git', words, { cwd: root, encoding: 'utf8' }).stdout ?? ''
-  const base = git('merge-base', 'HEAD', '@{upstream}').trim() || 'HEAD'
-  const names =
-    git('diff', '-z', '--name-only', '--relative', base) +
-    git('ls-files', '-z', '--others', '--exclude-standard')
-  return names
-    .split('\0')
-    .filter(name => name !== '' && lstatSync(join(root, name), { throwIfNoEntry: false })?.isFile())
+  const existing = paths.filter(path => {
+    const found = lstatSync(join(root, path), { throwIfNoEntry: false })
+    return found !== undefined && !found.isSymbolicLink()
+  })
+  return check('format', 'prettier/bin/prettier.cjs', [...flags, 'package.json', ...existing])
 }
 
 function check(name, binary, args) {

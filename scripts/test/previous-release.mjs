@@ -23,7 +23,7 @@ import { runVitest } from './run-vitest.mjs'
 const TODAYS_PATHS = ['packages', 'node_modules', '.cache', 'scripts', 'test/support/command-host.js']
 
 /** `args` are filters and options for Vitest. */
-export function runPreviousTests(args) {
+export function runPreviousTests(args, passes) {
   if (process.platform !== 'linux') return { passed: 0, failures: [] }
   mkdirSync(join(root, '.cache'), { recursive: true })
   const folder = mkdtempSync(join(root, '.cache', 'previous-tests-'))
@@ -36,8 +36,9 @@ export function runPreviousTests(args) {
     for (const [path, text] of changed) writeFileSync(join(folder, path), text)
     console.log(`${files.length} test files of ${PREVIOUS_VERSION} use only public names and commands.`)
     for (const name of TODAYS_PATHS) symlinkSync(join(root, name), join(folder, name))
-    const env = { CONCLAVE_PREVIOUS_TESTS: JSON.stringify({ folder, files }) }
-    const { passed, failures } = runVitest(args, { env, folder, expected: EXPECTED_DIFFERENCES })
+    const env = { CONCLAVE_PREVIOUS_TESTS: folder }
+    const settings = { env, folder, paths: files, passes, expected: EXPECTED_DIFFERENCES }
+    const { passed, failures } = runVitest(args, settings)
     const unknown = EXPECTED_DIFFERENCES.filter(({ file }) => !files.includes(file))
     return {
       passed,

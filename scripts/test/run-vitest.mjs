@@ -1,22 +1,32 @@
 import { spawnSync } from 'node:child_process'
-import { existsSync, readFileSync, rmSync } from 'node:fs'
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, relative, sep } from 'node:path'
 import { missingNeedsOf } from '../needs.mjs'
 import { root } from '../workspaces.mjs'
+import { isCi } from './passes.mjs'
 import { tierOf } from './tiers.mjs'
 
 const SLOWEST_FILES = 10
-const isLinuxCi = process.platform === 'linux' && !['', 'false', undefined].includes(process.env.CI)
+const isLinuxCi = process.platform === 'linux' && isCi
 
 /**
  * Runs the tests of one tier, or else of all tiers. Returns how many passed, and one line for each failure.
- * `folder` is the checkout that has the tests. The tests in `expected` must fail.
+ * `folder` is the checkout that has the tests, and `paths` limits the files. The tests in `expected` must fail.
+ * With `passes`, the run skips the files that have passed, and records the others as they pass.
  */
-export function runVitest(args, { tier, shard, env, folder = root, expected = [] } = {}) {
+export function runVitest(args, { tier, paths, passes, env, folder = root, expected = [] } = {}) {
+  const earlier = passes?.read() ?? []
+  const passedEarlier = earlier.reduce((sum, { tests }) => sum + tests, 0)
+  if (earlier.length > 0) console.log(`${earlier.length} files have already passed on this code.`)
+  const left = paths?.filter(path => !earlier.some(pass => pass.path === path))
+  if (left?.length === 0) return { passed: passedEarlier, failures: [] }
+  const plan = join(root, '.cache', `test-plan-${process.pid}.json`)
+  writeFileSync(plan, JSON.stringify({ paths: left, passes }))
   const report = join(root, '.cache', `test-report-${tier ?? process.pid}.json`)
   const flags = ['--allowOnly=false', '--reporter=default', '--reporter=json', `--outputFile.json=${report}`]
   const unhandledReport = join(root, '.cache', `unhandled-errors-${process.pid}.json`)
   flags.push(`--reporter=${join(root, 'scripts/test/unhandled-reporter.mjs')}`)
+  if (passes !== undefined) flags.push(`--reporter=${join(root, 'scripts/test/passes-reporter.mjs')}`)
   for (const path of [report, unhandledReport]) rmSync(path, { force: true })
   const { status } = spawnSync(
     process.execPath,
@@ -27,12 +37,13 @@ export function runVitest(args, { tier, shard, env, folder = root, expected = []
         ...process.env,
         ...env,
         CONCLAVE_TEST_TIER: tier,
-        CONCLAVE_TEST_SHARD: shard,
+        CONCLAVE_TEST_PLAN: plan,
         CONCLAVE_UNHANDLED_REPORT: unhandledReport,
       },
       stdio: 'inherit',
     },
   )
+  rmSync(plan)
   const files = readReport(report, tier, folder)
   if (tier === undefined) rmSync(report, { force: true })
   printSlowest(files)
@@ -43,10 +54,8 @@ export function runVitest(args, { tier, shard, env, folder = root, expected = []
   const hasFailedFile = files.some(file => file.status === 'failed')
   if (status !== 0 && failures.length === 0 && !hasFailedFile)
     failures.push(`vitest: exit code ${status}, see above`)
-  return {
-    passed: files.flatMap(file => file.tests).filter(test => test.status === 'passed').length,
-    failures,
-  }
+  const passed = files.flatMap(file => file.tests).filter(test => test.status === 'passed').length
+  return { passed: passedEarlier + passed, failures }
 }
 
 function takeUnhandledErrors(report) {

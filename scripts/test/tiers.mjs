@@ -1,4 +1,4 @@
-// Decides which command runs a test. docs/contributing/tests.md explains the tiers and the shards.
+// Decides which command runs a test. docs/contributing/tests.md explains the tiers.
 
 import { createHash } from 'node:crypto'
 
@@ -6,11 +6,8 @@ import { createHash } from 'node:crypto'
 export const TIERS = {
   quick: 'Runs in `npm test`.',
   ci: 'Runs in every `.ci/run`.',
-  full: 'Runs in one shard of `.ci/run`, and in `npm run test:full`.',
+  full: 'Runs in `.ci/run` after a change of its area, and in `npm run test:full`.',
 }
-
-/** More shards shorten `.ci/run`, but it then runs each `full` test less often. */
-export const SHARDS = 12
 
 /** Vitest lists the tags of the file first and those of the test last, so the innermost tier wins. */
 export function tierOf(path, tags) {
@@ -33,15 +30,9 @@ export function problemOf(file, tags) {
   return undefined
 }
 
-/** Deals sorted files out in turn, so that each shard gets a part of each folder. Shards count from 1. */
-export function filesOfShard(files, shard) {
-  return files.filter((_, index) => index % SHARDS === shard - 1)
-}
-
-/** The same files give the same shard and the same first seed on every machine. */
-export function drawFrom(files) {
+/** The same files give the same first seed on every machine. */
+export function seedOf(files) {
   const hash = createHash('sha256')
   for (const { path, text } of files) hash.update(`${path}\0${text}\0`)
-  const digest = hash.digest()
-  return { shard: (digest.readUInt32BE(0) % SHARDS) + 1, seed: digest.readUInt32BE(4) % 1_000_000 }
+  return hash.digest().readUInt32BE(4) % 1_000_000
 }

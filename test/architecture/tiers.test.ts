@@ -1,10 +1,9 @@
 // @module-tag quick
 
 import { expect, test } from 'vitest'
-import { drawFrom, filesOfShard, mayHaveTier, problemOf, SHARDS, tierOf } from '../../scripts/test/tiers.mjs'
+import { mayHaveTier, problemOf, seedOf, tierOf } from '../../scripts/test/tiers.mjs'
 
 const [UNIT, SYSTEM] = ['packages/core/test/a.test.ts', 'test/hub/a.test.ts']
-const ALL_SHARDS = Array.from({ length: SHARDS }, (_, index) => index + 1)
 /** Vitest would take the whole line for a tag of this file. */
 const moduleTag = tag => `// @${'module-tag'} ${tag}\n`
 
@@ -38,15 +37,9 @@ test('tiers - a quick test needs neither root nor another program', () => {
   expect([problem(UNIT, 'linux'), problem(SYSTEM, 'browser')]).toEqual([undefined, undefined])
 })
 
-test('shards - each file is in exactly one', () => {
-  const files = Array.from({ length: 3 * SHARDS + 1 }, (_, index) => index)
-  expect(ALL_SHARDS.flatMap(shard => filesOfShard(files, shard)).sort((a, b) => a - b)).toEqual(files)
-})
-
-test('shards - the same sources draw the same, and changes reach every shard and new seeds', () => {
-  const drawAll = () => Array.from({ length: 200 }, (_, n) => drawFrom([{ path: UNIT, text: `// ${n}` }]))
-  const draws = drawAll()
-  expect(drawAll()).toEqual(draws)
-  expect(new Set(draws.map(({ shard }) => shard))).toEqual(new Set(ALL_SHARDS))
-  expect(new Set(draws.map(({ seed }) => seed)).size).toBe(draws.length)
+test('seeds - the same sources give the same seed, and each change gives a new seed', () => {
+  const drawAll = () => Array.from({ length: 200 }, (_, n) => seedOf([{ path: UNIT, text: `// ${n}` }]))
+  const seeds = drawAll()
+  expect(drawAll()).toEqual(seeds)
+  expect(new Set(seeds).size).toBe(seeds.length)
 })
