@@ -138,6 +138,7 @@ const INVALID: Readonly<Record<string, string>> = {
   '--max-memory': '0',
   '--max-pending': '0',
   '--connected-path': 'connected',
+  '--defaults': '0.1',
   '--max-connections': '0',
   '--max-missed': '-1',
   '--max-outcomes': '0',

@@ -38,7 +38,7 @@ export function portPlanOf(app: App, others: readonly App[], file: string): Port
     return {
       port: 'assigned',
       // Only a proxy on this host can send the headers to a loopback address.
-      settings: { trustProxy: isLoopback(listen.host), ...settings, listen },
+      settings: { trustProxy: isLoopback(listen.host), ...app.portDefaults, ...settings, listen },
       advice: needsStablePort
         ? "if it does not serve HTTP on the PORT that it gets, set exec_mode: 'fork'"
         : undefined,

@@ -5,6 +5,8 @@ import { basename, extname, resolve } from 'node:path'
 import type { Conventions } from '@conclave/cluster'
 import { definedOf, expandHome, isRecord, parseWholeNumber } from '@conclave/core'
 import type { Option } from 'commander'
+import type { DefaultsVersion } from '../../api/defaults/versions.ts'
+import { defaultValuesOf, type DefaultValues } from '../input/default-flags.ts'
 import type { ProgramValues } from '../input/program-values.ts'
 import { OPERATOR_VARIABLES } from '../input/operator-variables.ts'
 import type { LogSettings } from '../agents/log-settings.ts'
@@ -12,7 +14,7 @@ import { commandOf, type AppCommand } from './app-command.ts'
 import { Fields } from './app-fields.ts'
 import { logSettingsOf } from './app-logs.ts'
 import { watchSettingsOf, type WatchSettings } from './app-watch.ts'
-import { hasOpenInput, ownSettingsOf } from './own-settings.ts'
+import { defaultsVersionOf, ownSettingsOf, switchOf } from './own-settings.ts'
 
 const DEFAULT_READY_TIMEOUT_MS = 3_000
 const DEFAULT_START_TIMEOUT_MS = 30_000
@@ -47,7 +49,10 @@ export interface App {
     WatchSettings & {
       readonly nodes: number
       readonly logs?: LogSettings | undefined
+      readonly startOffline?: boolean | undefined
     }
+  /** The defaults that apply if the app gets a stable port. */
+  readonly portDefaults: DefaultValues
   readonly hasEnvironment: boolean
   readonly ignoredKeys: readonly string[]
   readonly warnings: readonly string[]
@@ -66,6 +71,13 @@ export interface FileContext {
   /** The variables of this environment under the key `deploy`. They are part of `variables`. */
   readonly deployVariables: Readonly<Record<string, string>>
   readonly flags: readonly Option[]
+  /** From the file or from the flag. An app may name its own version. */
+  readonly defaults: DefaultsVersion | undefined
+  /** The value of the flag. */
+  readonly startOffline: boolean | undefined
+  readonly canSavePlan: boolean
+  /** The default of `preferDeployEnv` does not apply, because the file is unusable with it. */
+  readonly hasDeployConflict?: boolean | undefined
 }
 
 /** Returns the name in the file, and the name of the program, which allows fewer characters. */
@@ -98,7 +110,11 @@ export function appOf(
   const fields = new Fields(value, `${context.file}, app ${given}`)
   fields.any('name', 'append_env_to_name')
   refuseUnsupported(fields)
-  const variables = variablesOf(fields, context)
+  const version = defaultsVersionOf(fields) ?? context.defaults
+  const defaults = defaultValuesOf(version, { app: true, savedPlan: context.canSavePlan })
+  const prefersDeploy =
+    switchOf(fields, 'preferDeployEnv') ?? (context.hasDeployConflict ? undefined : defaults.preferDeployEnv)
+  const variables = variablesOf(fields, context, prefersDeploy === true)
   const valueOf = (variable: string): string | undefined =>
     variable in variables ? variables[variable] : process.env[variable]
   const cwd = resolve(context.base, expandHome(fields.text('cwd') ?? ''))
@@ -132,7 +148,7 @@ export function appOf(
   const stopsByMessage = fields.flag('shutdown_with_message') === true
   if (stopsByMessage && !canSendReady)
     fields.warn("it gets SIGINT instead of the message 'shutdown', because Node.js does not run it directly")
-  warnOfDeployVariables(fields, variables, context)
+  if (prefersDeploy === undefined) warnOfDeployVariables(fields, variables, context)
   return {
     name,
     folder: context.nameOf(cwd),
@@ -147,13 +163,15 @@ export function appOf(
       readyTimeoutMs:
         waitsForReady && canSendReady ? (listenTimeoutMs ?? DEFAULT_READY_TIMEOUT_MS) : undefined,
       stopsByMessage: stopsByMessage && canSendReady,
-      hasOpenInput: hasOpenInput(fields),
+      hasOpenInput: switchOf(fields, 'openStdin') ?? defaults.openStdin ?? false,
       restartDelayMs: fields.leniently(() => fields.milliseconds('restart_delay')) || undefined,
     },
     settings: {
       nodes: instances ?? 1,
       ...definedOf({
         ...watchSettingsOf(fields),
+        startOffline:
+          (switchOf(fields, 'startOffline') ?? context.startOffline ?? defaults.startOffline) || undefined,
         logs: logSettingsOf(fields, { cwd, nameOf: context.nameOf }),
         maxMemory: canLimitMemory ? memoryBytes && memoryBytes / 2 ** 20 : undefined,
         drainTimeout: killTimeoutMs === 0 ? PM2_KILL_TIMEOUT_MS : killTimeoutMs,
@@ -163,6 +181,7 @@ export function appOf(
       }),
       ...ownSettingsOf(fields, context.flags),
     },
+    portDefaults: defaultValuesOf(version, { stablePort: true }),
     hasEnvironment: `env_${context.environment}` in value,
     ignoredKeys: [
       ...fields.unread.filter(key => !key.startsWith('env_') || !isRecord(value[key] ?? {})),
@@ -200,8 +219,10 @@ function refuseUnsupported(fields: Fields): void {
     if (fields.flag(key) === false) throw fields.error(`${key}: false is not supported; ${advice}`)
 }
 
-function variablesOf(fields: Fields, { environment, variables: shared }: FileContext): App['variables'] {
-  const variables = Object.entries({ ...shared, ...ownVariablesOf(fields, environment) })
+function variablesOf(fields: Fields, context: FileContext, prefersDeploy: boolean): App['variables'] {
+  const { environment, variables: shared, deployVariables } = context
+  const own = ownVariablesOf(fields, environment, prefersDeploy ? deployVariables : {})
+  const variables = Object.entries({ ...shared, ...own })
   return Object.fromEntries(variables.filter(([name]) => !OPERATOR_VARIABLES.includes(name)))
 }
 
@@ -215,14 +236,22 @@ function warnOfDeployVariables(
     name => name in variables && variables[name] !== deployVariables[name] && !(name in (specific ?? {})),
   )
   if (names.length > 0)
-    fields.warn(`its env decides ${names.join(', ')}, but under pm2 deploy.${environment}.env does`)
+    fields.warn(
+      `its env decides ${names.join(', ')}, but under pm2 deploy.${environment}.env does; to follow pm2, add conclave: { preferDeployEnv: true }`,
+    )
 }
 
-function ownVariablesOf(fields: Fields, environment: string | undefined): Record<string, string> {
+/** `overrides` win over `env`, but not over `env_NAME`. */
+function ownVariablesOf(
+  fields: Fields,
+  environment: string | undefined,
+  overrides: Readonly<Record<string, string>> = {},
+): Record<string, string> {
   const port = fields.text('port')
   return {
     ...textsOf(fields.record('env')),
     ...(port !== undefined && { PORT: port }),
+    ...overrides,
     ...(environment !== undefined && textsOf(fields.record(`env_${environment}`))),
   }
 }

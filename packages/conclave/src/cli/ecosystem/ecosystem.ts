@@ -1,6 +1,8 @@
 import { dirname } from 'node:path'
-import { isRecord, movePath, realPathOf, UsageError } from '@conclave/core'
+import { codeOf, isRecord, movePath, realPathOf, UsageError } from '@conclave/core'
 import type { Option } from 'commander'
+import type { DefaultsVersion } from '../../api/defaults/versions.ts'
+import { canSavePlan } from '../input/defaults-option.ts'
 import { readEnvFiles, relocated } from '../input/env-file.ts'
 import { Fields } from './app-fields.ts'
 import { portPlanOf, type PortPlan } from './app-ports.ts'
@@ -8,6 +10,7 @@ import { appOf, namesOf, textsOf, type App, type FileContext } from './app.ts'
 import { loadWithVariables, type Variables } from './caller-variables.ts'
 import { planWithCamelKeys } from './camel-keys.ts'
 import { describeIgnoredKeys, describeIgnoredVariables } from './differences.ts'
+import { fileDefaultsVersionOf } from './own-settings.ts'
 import type { PlannedApp } from './planned-app.ts'
 
 export interface EcosystemOptions {
@@ -20,6 +23,9 @@ export interface EcosystemOptions {
   readonly only: readonly string[] | undefined
   /** The options of `up`. */
   readonly flags: readonly Option[]
+  /** The values of the two flags that the file's keys of the same names override. */
+  readonly defaults?: DefaultsVersion | undefined
+  readonly startOffline?: boolean | undefined
   /** These override the agent's variables, only while the file is evaluated. */
   readonly callerVariables?: Variables | undefined
   /** An agent rereads the file, so an app of `only` may have left it. */
@@ -58,6 +64,9 @@ export async function readEcosystem(
     variables: { ...fileVariables, ...loaded.variables, ...deployVariables },
     deployVariables,
     flags,
+    defaults: fileDefaultsVersionOf(top) ?? options.defaults,
+    startOffline: options.startOffline,
+    canSavePlan: canSavePlan(),
   }
   const named = entries.map((value, index) => ({ value, names: namesOf(value, index, context) }))
   const chosen = named.filter(({ names }) => only?.some(name => names.includes(name)) ?? true)
@@ -70,9 +79,9 @@ export async function readEcosystem(
     chosen.map(({ value }) => value as Readonly<Record<string, unknown>>),
     {
       plan: values =>
-        withPorts(
-          values.map((value, index) => appOf(value, chosen[index]!.names, context)),
-          file,
+        planWithDefaults(
+          own => values.map((value, index) => appOf(value, chosen[index]!.names, own)),
+          context,
         ),
       riskOf,
     },
@@ -109,6 +118,19 @@ export async function readEcosystem(
 interface AppWithPorts {
   readonly app: App
   readonly ports: PortPlan
+}
+
+/** A default never makes a file unusable, but a `PORT` under `deploy` may give two apps the same port. Throws `UsageError`. */
+function planWithDefaults(
+  appsOf: (context: FileContext) => readonly App[],
+  context: FileContext,
+): readonly AppWithPorts[] {
+  try {
+    return withPorts(appsOf(context), context.file)
+  } catch (error) {
+    if (codeOf(error) !== 'USAGE') throw error
+    return withPorts(appsOf({ ...context, hasDeployConflict: true }), context.file)
+  }
 }
 
 /** Throws `UsageError`. */
@@ -148,7 +170,6 @@ function entriesOf(
   const top = new Fields(isWrapped ? value : {}, file)
   if (top.any('static') !== undefined)
     throw top.error("static needs pm2's own file server; add an app that serves the files")
-  if (top.any('conclave') !== undefined) throw top.error('the key conclave belongs into an app')
   const entries = [(isWrapped ? top.any('apps', 'pm2') : value) ?? []].flat()
   if (
     entries.length === 0 ||

@@ -25,6 +25,8 @@ const FIXED = [
   'rollback',
 ] as const
 const CONNECT = 'CONCLAVE_CONNECT'
+/** No restart applies these. `startOffline` is not worth the downtime of a new agent. */
+const NEED_DOWN: readonly string[] = [CONNECT, 'startOffline']
 
 const NAMES_IN_FILE: Readonly<Record<string, string>> = {
   nodes: 'instances',
@@ -57,7 +59,9 @@ export function needsNewAgent(running: PlannedApp, next: PlannedApp): boolean {
 
 /** Returns the app as its running agent can follow it. */
 export function withFixedSettings(running: PlannedApp, next: PlannedApp): PlannedApp {
-  const fixed = Object.fromEntries(FIXED.map(name => [name, running.settings[name]]))
+  const fixed = Object.fromEntries(
+    [...FIXED, 'startOffline' as const].map(name => [name, running.settings[name]]),
+  )
   return { ...next, settings: { ...next.settings, ...fixed } }
 }
 
@@ -69,9 +73,9 @@ export function describeSkippedEdits(
 ): readonly string[] {
   const isReplaced = needsNewAgent(running, next)
   return changedSettings(running, next)
-    .filter(name => !isApplying || isFixed(name) || name === CONNECT)
+    .filter(name => !isApplying || isFixed(name) || NEED_DOWN.includes(name))
     .map(name => {
-      const needsDown = name === CONNECT || (isFixed(name) && !isReplaced)
+      const needsDown = NEED_DOWN.includes(name) || (isFixed(name) && !isReplaced)
       const advice = needsDown
         ? "a new agent: run 'conclave down', and 'conclave up' again"
         : `'${command}' on that host`
@@ -92,6 +96,7 @@ function isFixed(name: string): boolean {
 function changedSettings(a: PlannedApp, b: PlannedApp): readonly string[] {
   const valuesOf = ({ settings, recipe }: PlannedApp): Record<string, unknown> => ({
     ...settings,
+    connectedPath: settings.connectedPath || undefined,
     [CONNECT]: recipe.variables[CONNECT],
   })
   const [before, after] = [valuesOf(a), valuesOf(b)]

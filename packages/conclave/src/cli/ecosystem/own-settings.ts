@@ -1,7 +1,8 @@
-// The key `conclave` of an app. Its keys are flags of `up`, except `openStdin`, and the parsers of those flags read their values.
+// The key `conclave` of an app. Most of its keys are flags of `up`, and the parsers of those flags read their values.
 
 import { messageOf } from '@conclave/core'
 import type { Option } from 'commander'
+import { checkedDefaultsVersion, type DefaultsVersion } from '../../api/defaults/versions.ts'
 import type { ProgramValues } from '../input/program-values.ts'
 import type { Fields } from './app-fields.ts'
 
@@ -25,13 +26,32 @@ const NAMES: readonly (keyof ProgramValues)[] = [
   'rollback',
 ]
 
-const OPEN_STDIN = 'openStdin'
+/** These keys are true or false. Only `startOffline` is also a flag, which applies to all apps. */
+const SWITCHES = ['startOffline', 'openStdin', 'preferDeployEnv'] as const
+const DEFAULTS = 'defaults'
+const OTHER_KEYS: readonly string[] = [...SWITCHES, DEFAULTS]
 
-/** pm2 never ends an app's standard input. Here that is an option, because an app that reads its whole input would hang. */
-export function hasOpenInput(app: Fields): boolean {
-  const value = entriesOf(app).find(({ name }) => name === OPEN_STDIN)?.value ?? false
-  if (typeof value !== 'boolean') throw app.error(`conclave.${OPEN_STDIN} must be true or false`)
-  return value
+/** Throws `UsageError`. */
+export function switchOf(app: Fields, name: (typeof SWITCHES)[number]): boolean | undefined {
+  const value = valueOf(app, name)
+  if (value === undefined || typeof value === 'boolean') return value
+  throw app.error(`conclave.${name} must be true or false`)
+}
+
+/** Throws `UsageError`. */
+export function defaultsVersionOf(app: Fields): DefaultsVersion | undefined {
+  try {
+    return checkedDefaultsVersion(valueOf(app, DEFAULTS), `conclave.${DEFAULTS}`)
+  } catch (error) {
+    throw app.error(messageOf(error))
+  }
+}
+
+/** Reads the key `conclave` beside `apps`, which can only name the defaults of all apps. Throws `UsageError`. */
+export function fileDefaultsVersionOf(top: Fields): DefaultsVersion | undefined {
+  const other = entriesOf(top).find(({ name }) => name !== DEFAULTS)
+  if (other !== undefined) throw top.error(`the key conclave.${other.key} belongs into an app`)
+  return defaultsVersionOf(top)
 }
 
 /** Whether a flag of `up` belongs under the key `conclave`. */
@@ -42,10 +62,11 @@ export function isOwnSetting(option: Option): boolean {
 /** Throws `UsageError`, also for an unknown key, because ignoring a misspelt check would change what runs. */
 export function ownSettingsOf(app: Fields, flags: readonly Option[]): Partial<ProgramValues> {
   const settings = entriesOf(app).flatMap(({ key, name, value }) => {
-    if (name === OPEN_STDIN) return []
-    const flag = flags.find(each => isOwnSetting(each) && each.attributeName() === name)
+    if (OTHER_KEYS.includes(name)) return []
+    const [flag, negation] = flags.filter(each => isOwnSetting(each) && each.attributeName() === name)
     if (flag === undefined)
-      throw app.error(`conclave.${key} is unknown; the keys are ${[...NAMES, OPEN_STDIN].join(', ')}`)
+      throw app.error(`conclave.${key} is unknown; the keys are ${[...NAMES, ...OTHER_KEYS].join(', ')}`)
+    if (value === false && negation !== undefined) return [[name, value] as const]
     try {
       return value === null ? [] : [[name, parse(flag, value)] as const]
     } catch (error) {
@@ -53,6 +74,10 @@ export function ownSettingsOf(app: Fields, flags: readonly Option[]): Partial<Pr
     }
   })
   return Object.fromEntries(settings)
+}
+
+function valueOf(app: Fields, name: string): unknown {
+  return entriesOf(app).find(entry => entry.name === name)?.value ?? undefined
 }
 
 function entriesOf(app: Fields): readonly { key: string; name: string; value: unknown }[] {

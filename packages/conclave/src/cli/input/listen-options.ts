@@ -9,7 +9,7 @@ export interface ListenValues {
   readonly maxPending?: number
   readonly maxConnections?: number
   readonly idleTimeout?: number
-  readonly connectedPath?: string
+  readonly connectedPath?: string | false
 }
 
 export function addListenOptions(command: Command): Command {
@@ -40,11 +40,13 @@ export function addListenOptions(command: Command): Command {
       "with --listen: answer a load balancer's check at this path, with 503 while this host has no hub or no healthy replica, or is cut off from its service's leader",
       parsePath,
     )
+    .option('--no-connected-path', 'reserve no such path, even with --defaults')
 }
 
 /** Throws `UsageError`. */
 export function stablePortOf(values: ListenValues, hasProgram: boolean): StablePortOptions | undefined {
-  const { listen, trustProxy, maxPending, maxConnections, idleTimeout, connectedPath } = values
+  const { listen, trustProxy, maxPending, maxConnections, idleTimeout } = values
+  const connectedPath = values.connectedPath || undefined
   if (listen === undefined && (trustProxy ?? maxPending ?? maxConnections ?? idleTimeout) !== undefined)
     throw new UsageError('--trust-proxy, --max-pending, --max-connections and --idle-timeout need --listen')
   if (listen === undefined && connectedPath !== undefined)

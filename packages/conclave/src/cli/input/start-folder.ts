@@ -5,6 +5,7 @@ import { existsSync } from 'node:fs'
 import { isAbsolute, resolve } from 'node:path'
 import { enterFolder, messageOf, movePath, realPathOf, UsageError, type WorkingFolder } from '@conclave/core'
 import { warn } from '../terminal/output.ts'
+import { asksForRollback } from './defaults-option.ts'
 
 /** Set if an agent with `--rollback` has run another release behind this link. */
 let lastGood: { readonly link: string; readonly folder: string } | undefined
@@ -21,7 +22,7 @@ export async function findLastGoodFolder(words: readonly string[]): Promise<void
   const isBehindLink = isMissing ? cwd === '/' || cwd === '.' : link !== cwd && realPathOf(link) === cwd
   if (!isBehindLink) return
   // An ecosystem file may ask for rollbacks itself.
-  const mayRollBack = words.includes('--rollback') || !words.includes('--')
+  const mayRollBack = !words.includes('--') || asksForRollback(words.slice(0, words.indexOf('--')))
   const folder = mayRollBack ? (await import('@conclave/supervisor')).lastGoodFolderOf(link) : undefined
   if (folder !== undefined && folder !== realPathOf(link)) lastGood = { link, folder }
   if (!isMissing) return

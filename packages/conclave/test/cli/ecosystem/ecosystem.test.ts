@@ -414,6 +414,43 @@ test('ecosystem - selects apps, and warns of an environment that no app has', as
   await expect(read(...file, { only: ['web'] })).rejects.toThrow("has no app 'web'; its apps are app, bot")
 })
 
+const DEFAULTS = "conclave: { defaults: '0.10' }"
+const WEB = "script: 'app.js', instances: 2, env: { PORT: 3000, A: 1, B: 1 }, env_production: { B: 3 }"
+const DEPLOY = 'deploy: { production: { env: { A: 2, B: 2 } } }'
+
+test.each([
+  ['the flag', `apps: [{ ${WEB} }]`, { defaults: '0.10' }],
+  ['the file', `apps: [{ ${WEB} }], ${DEFAULTS}`, {}],
+  ['the app', `apps: [{ ${WEB}, ${DEFAULTS} }]`, {}],
+])('ecosystem - takes the defaults that %s names', async (_, keys, options) => {
+  const { apps, warnings } = await read('a.config.js', `module.exports = { ${keys}, ${DEPLOY} }`, options)
+  expect(apps).toMatchObject([
+    { connectedPath: '/.conclave/connected', startOffline: true, hasOpenInput: true },
+  ])
+  expect(apps[0].variables).toEqual({ PORT: '3000', A: '2', B: '3' })
+  expect(warnings).toEqual([expect.stringContaining('no effect: deploy')])
+})
+
+test('ecosystem - keys and flags turn each default off', async () => {
+  const off = 'connectedPath: false, openStdin: false, preferDeployEnv: false'
+  const other = "{ script: 'bot.py', conclave: { startOffline: true } }"
+  const text = `module.exports = { apps: [{ ${WEB}, conclave: { ${off} } }, ${other}], ${DEFAULTS}, ${DEPLOY} }`
+  const { apps, warnings } = await read('a.config.js', text, { startOffline: false })
+  expect(apps).toMatchObject([
+    { connectedPath: false, hasOpenInput: false, variables: { A: '1' } },
+    { startOffline: true, hasOpenInput: true },
+  ])
+  expect([apps[0].startOffline, apps[1].connectedPath, warnings.length]).toEqual([undefined, undefined, 1])
+})
+
+test('ecosystem - leaves out a default that would give two apps one port', async () => {
+  const other = "{ script: 'bot.py', env: { PORT: 8000 } }"
+  const text = `module.exports = { apps: [{ ${WEB} }, ${other}], deploy: { production: { env: { PORT: 80 } } } }`
+  const { apps, warnings } = await read('a.config.js', text, { defaults: '0.10' })
+  expect(apps).toMatchObject([{ listen: LOOPBACK, hasOpenInput: true }, { variables: { PORT: '8000' } }])
+  expect(warnings.join()).toContain('its env decides PORT')
+})
+
 test("ecosystem - a caller's variables reach only what the file reads or dotenv would set", async () => {
   const text = `process.env.DATABASE ??= 'from dotenv'
     module.exports = { script: 'app.js', env: { KEY: process.env.KEY } }`
@@ -453,6 +490,10 @@ test.each([
   [...app("env: 'A=secret'"), /env must be an object of names and values$/],
   [...app('args: [{}]'), 'args must be a string or a list of strings'],
   [...app("conclave: { chekc: 'true' }"), 'conclave.chekc is unknown'],
+  [...app("conclave: { defaults: '0.9' }"), "app app: conclave.defaults is '0.9', but"],
+  ['a.yml', 'conclave:\n  defaults: 0.10\napps:\n  - script: app.js', 'write the version in quotes'],
+  ['a.yml', 'conclave:\n  listen: 80\napps:\n  - script: app.js', 'conclave.listen belongs into an app'],
+  [...app("conclave: { openStdin: 'yes' }"), 'conclave.openStdin must be true or false'],
   [...app('conclave: { startTimeout: 30 }'), 'conclave.startTimeout needs a unit'],
   [...app('conclave: { listen: 65536 }'), 'conclave.listen must be a port from 1 to 65535'],
   [...js("{ script: 'serve' }"), "pm2's own file server"],

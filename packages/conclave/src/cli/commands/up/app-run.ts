@@ -61,7 +61,7 @@ export class AppRun {
     context: UpContext,
   ): Promise<AppRun> {
     const { name, settings, recipe } = app
-    const { cluster, clientConfig, sessionTimeout, startOffline } = context.options
+    const { cluster, clientConfig, sessionTimeout } = context.options
     const { logger } = { ...nodeLogger(), ...verboseLogger(context.command) }
     const own = recipe.variables[CONNECT_VARIABLE]
     const output = presence.outputOf(name)
@@ -72,7 +72,7 @@ export class AppRun {
       tasks: [],
       command: recipe.command,
       recipes,
-      startOffline,
+      startOffline: settings.startOffline,
       tapOutput: output.tap,
       openStablePort: (listen, portLogger, onEvent) =>
         portOpener(problem => (run.#portProblem = problem))(listen, portLogger, event => {

@@ -8,6 +8,7 @@ import { isEcosystemFile } from '../../ecosystem/file-name.ts'
 import { isOwnSetting } from '../../ecosystem/own-settings.ts'
 import { checkProgram } from '../../guard/check-program.ts'
 import { addConnectionOptions } from '../../input/connection-options.ts'
+import { defaultsOption } from '../../input/defaults-option.ts'
 import { memoryLimit } from '../../input/memory-limit.ts'
 import { addNodeOptions } from '../../input/node-options.ts'
 import { withholdOperatorVariables } from '../../input/operator-variables.ts'
@@ -20,7 +21,7 @@ import { addListenOptions, stablePortOf } from '../../input/listen-options.ts'
 import { restartIfFrozen } from '../../systemd/restart-if-frozen.ts'
 import { takeStartReport } from '../../systemd/start-report.ts'
 import { serveAgentProbes, type ProbeSlot } from './probes.ts'
-import { connectOf, type UpOptions } from './up-options.ts'
+import { connectOf, withDefaults, type UpFlags, type UpOptions } from './up-options.ts'
 
 /** A program passes these to `joinCluster` itself. */
 const NODE_FLAGS =
@@ -36,6 +37,7 @@ export function upCommand(): Command {
       '[program...]',
       "pm2's ecosystem file, or after -- a program and its arguments (default: nodes that run --tasks)",
     )
+    .addOption(defaultsOption())
     .option('--detach', 'run in the background, and return when the replicas are ready')
     .addOption(
       new Option(
@@ -79,10 +81,12 @@ export function upCommand(): Command {
       '--rollback',
       "pin the program's folder and variables, and roll a failed restart back on every host",
     )
+    .option('--no-rollback', 'always start the files on disk, even with --defaults')
     .option(
       '--start-offline',
       'if no server answers within 10s of the start, run the last known plan and keep connecting',
     )
+    .option('--no-start-offline', 'always wait for a server, even with --defaults')
     .addOption(dashboardTrustOption())
     .option('--no-overlap', 'during a restart, always stop a replica before starting its replacement')
     .option(
@@ -101,17 +105,18 @@ A replica is ready while --check passes, and is replaced after three failed chec
 With --systemd, the program runs as the user app, with the variables of /etc/conclave-NAME.env instead of your shell's.
 
 Examples:
-  $ conclave up ecosystem.config.js --env production --detach
-  $ conclave up --name web -n 3 --listen 0.0.0.0:3000 --max-memory 512MB -- node web.js
-  $ conclave up -n 3 --check 'http://127.0.0.1:$PORT/health' -- node app.js
+  $ conclave up ecosystem.config.js --defaults 0.10 --env production --detach
+  $ conclave up --defaults 0.10 --name web -n 3 --listen 0.0.0.0:3000 --max-memory 512MB -- node web.js
+  $ conclave up --defaults 0.10 -n 3 --check 'http://127.0.0.1:$PORT/health' -- node app.js
   $ conclave up --nodes 4 --tasks ./tasks.js --cluster words`,
     )
     .action(up)
 }
 
-async function up(words: readonly string[], options: UpOptions, command: Command): Promise<void> {
+async function up(words: readonly string[], flags: UpFlags, command: Command): Promise<void> {
   const caller = Caller.take()
   const file = !process.argv.includes('--') && isEcosystemFile(words[0] ?? '') ? words[0] : undefined
+  const options = withDefaults(flags, file === undefined && words.length > 0)
   if (file === undefined) checkUse(words, options, command)
   else checkFileUse(words, command)
   connectOf(options, command)
@@ -144,6 +149,8 @@ async function up(words: readonly string[], options: UpOptions, command: Command
     environment: options.env,
     only: options.only,
     flags: command.options,
+    defaults: flags.defaults,
+    startOffline: options.startOffline,
   })
   // Another process evaluates the file while this one loads the agent.
   const [ecosystem, { upFile }] = await Promise.all([
@@ -166,7 +173,14 @@ async function readFirstEcosystem(source: () => EcosystemOptions): Promise<Ecosy
 }
 
 function givenFlags(command: Command): readonly Option[] {
-  return command.options.filter(option => command.getOptionValueSource(option.attributeName()) === 'cli')
+  return command.options.filter(option => {
+    const name = option.attributeName()
+    // A flag shares its name with its negation.
+    return (
+      command.getOptionValueSource(name) === 'cli' &&
+      option.negate === (command.getOptionValue(name) === false)
+    )
+  })
 }
 
 function checkFileUse([file, surplus]: readonly string[], command: Command): void {
@@ -185,7 +199,7 @@ function checkFileUse([file, surplus]: readonly string[], command: Command): voi
 
 function checkUse(program: readonly string[], options: UpOptions, command: Command): void {
   if (program.length > 0) checkProgramUse(program, command)
-  else if (options.failOpen ?? options.rollback)
+  else if (options.failOpen || options.rollback)
     throw new UsageError('--fail-open and --rollback need a program, after --')
   else if (options.startOffline)
     throw new UsageError('--start-offline needs an ecosystem file, or a program after --')

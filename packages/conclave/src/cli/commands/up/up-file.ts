@@ -62,7 +62,7 @@ export async function upFile(
     ])
   ) {
     sayAt('error', 'conclave: the servers have not answered; the agent keeps trying')
-    if (options.startOffline && caller !== undefined)
+    if (apps.some(({ settings }) => settings.startOffline) && caller !== undefined)
       sayAt('error', "'conclave logs' says which apps cannot start offline, and why.")
     onStarted?.(false)
   }

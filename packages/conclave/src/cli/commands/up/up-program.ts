@@ -85,7 +85,7 @@ export async function upProgram(program: readonly string[], context: UpContext):
     sessionTimeoutMs: options.sessionTimeout,
     maxTaskHeapMb: options.maxTaskHeap,
     // These features report through the agent's log. `tellOfReplicas` covers the rest.
-    ...((name ?? listen ?? maxMemory ?? failOpen ?? rollback ?? startOffline) !== undefined && nodeLogger()),
+    ...([name, listen, maxMemory, failOpen, rollback, startOffline].some(Boolean) && nodeLogger()),
     ...verboseLogger(command),
   })
   const { agent } = local
