@@ -31,6 +31,28 @@ test('load queue - the window grows while loads stay fast, and shrinks when they
   expect(fourth.length).toBeLessThan(12)
 })
 
+/** Requests wait for 128 loads, whose usual duration is known to be 4 s. The first start at 4 s. */
+function wantedQueue() {
+  const queue = queueOf(LOAD_WINDOW)
+  queue.finish(4_000, queue.first)
+  const ids = Array.from({ length: 128 }, (_, id) => id)
+  const first = ids.flatMap(id => queue.step(4_000, { type: 'add', id, isRetry: false, isWanted: true }))
+  return { ...queue, first }
+}
+
+test('load queue - long loads that requests wait for almost double in each round', () => {
+  const { first, finish } = wantedQueue()
+  const second = finish(8_000, first)
+  expect([first, second, finish(12_000, second)].map(ids => ids.length)).toEqual([19, 37, 72])
+})
+
+test('load queue - once wanted loads wait in a line, no more start until the line is short', () => {
+  const { machine, first, finish } = wantedQueue()
+  const second = finish(8_000, first.slice(0, 10))
+  expect([second.length, finish(12_000, first.slice(10)).length]).toEqual([10, 0])
+  expect(machine.wakeAtMs).toBe(12_000 + OVERDUE_MS.max)
+})
+
 test('load queue - overdue loads make room for ever more others', () => {
   const { machine, step } = queueOf(200)
   expect([step(OVERDUE_MS.min - 1), machine.wakeAtMs]).toEqual([[], OVERDUE_MS.min])

@@ -41,6 +41,42 @@ test('slow loads - the shards of a departed replica load once, and leave room in
   expect(seen.longestPingMs).toBeLessThan(2_000)
 })
 
+/** Requests ask for all 128 shards of a replica that leaves. The other replica has got its own shards eight at a time. */
+async function takeOver(poolSize: number) {
+  const { replica, clock, pass, keyOf } = await start(256)
+  const query = poolOf(clock, poolSize)
+  const leaving = await replica()
+  const { shards } = await replica(() => query(4_000))
+  await pass(70_000)
+  leaving.stop()
+  await pass(100)
+  const seen = { served: 0, longestPingMs: 0 }
+  const ask = (key: string): Promise<unknown> =>
+    shards.asOwner(key, () => seen.served++).catch(() => sleep(clock, 100).then(() => ask(key)))
+  for (let shard = 0; shard < 256; shard++) void ask(keyOf(shard))
+  const passWithPings = async (seconds: number): Promise<void> => {
+    for (let second = 0; second < seconds; second++) {
+      const startMs = clock.nowMs()
+      void query(0).then(() => (seen.longestPingMs = Math.max(seen.longestPingMs, clock.nowMs() - startMs)))
+      await pass(1_000)
+    }
+  }
+  return { seen, passWithPings }
+}
+
+test('slow loads - loads of 4 s that share nothing serve all requests within 13 s', async () => {
+  const { seen, passWithPings } = await takeOver(Infinity)
+  await passWithPings(13)
+  expect(seen.served).toBe(256)
+})
+
+test('slow loads - loads of 4 s that requests wait for do not flood their pool', async () => {
+  const { seen, passWithPings } = await takeOver(10)
+  await passWithPings(60)
+  expect(seen.served).toBe(256)
+  expect(seen.longestPingMs).toBeLessThan(8_000)
+})
+
 test.each([undefined, Infinity])(
   'slow loads - a check that they make fail moves no shard (limit %s)',
   async limit => {
