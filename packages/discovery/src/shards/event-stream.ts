@@ -4,17 +4,17 @@ import type { Clock, Timer } from '@conclave/core'
 export const SILENCE_MS = 1_000
 
 /**
- * Lets an event stream end once `isReplaced` holds, because a frozen or unreachable owner cannot end it. Returns any other
+ * Lets an event stream end once `isLost` holds, because a frozen or unreachable owner cannot end it. Returns any other
  * response unchanged.
  */
-export function endWithOwner(response: Response, clock: Clock, isReplaced: () => boolean): Response {
+export function endWithOwner(response: Response, clock: Clock, isLost: () => boolean): Response {
   const isEventStream = /^text\/event-stream\s*(?:;|$)/i.test(response.headers.get('content-type') ?? '')
   if (!isEventStream || !(response.body instanceof ReadableStream)) return response
   const reader = (response.body as ReadableStream<Uint8Array>).getReader()
   let timer: Timer | undefined
   const checkLater = (): void => {
     // The cancellation finishes the pending read.
-    const check = (): void => (isReplaced() ? void reader.cancel().catch(() => {}) : checkLater())
+    const check = (): void => (isLost() ? void reader.cancel().catch(() => {}) : checkLater())
     timer = clock.setTimer(SILENCE_MS, check, { unref: true })
   }
   const body = new ReadableStream({

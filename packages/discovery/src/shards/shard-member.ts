@@ -4,7 +4,13 @@ import { childPath } from '@conclave/protocol'
 import { PersistentNode } from '@conclave/recipes'
 import type { Candidacy } from '../service/candidacy.ts'
 import { SETTLE_MS } from './assignment-machine.ts'
-import { encodeMember, type MemberRecord, type MemberStatus, type ShardPaths } from './shard-records.ts'
+import {
+  encodeMember,
+  formerMarkOf,
+  type MemberRecord,
+  type MemberStatus,
+  type ShardPaths,
+} from './shard-records.ts'
 
 /** The loads of many shards end together, and every caller rereads the member after each write. */
 const LOADS_DELAY_MS = 50
@@ -112,6 +118,13 @@ export class ShardMember {
     this.#loadsTimer?.cancel()
     this.#busyTimer?.cancel()
     this.#unsettle()
+    // The server applies this before the deletion. Without the mark, callers only end their event streams early.
+    if (this.#zk.state === 'connected')
+      this.#zk
+        .create(formerMarkOf(this.#paths, this.#zk.session.sessionId.toString(16)), null, {
+          mode: 'ephemeral',
+        })
+        .catch(() => {})
     // After a refusal, the end of the session removes the znode.
     await this.#node.close().catch(() => {})
   }
@@ -134,6 +147,7 @@ export class ShardMember {
     this.#noteBusy(checked)
     const data = encodeMember({
       process: processName(),
+      session: this.#zk.sessionId?.toString(16),
       address: this.#candidacy.address,
       ...health,
       ...this.#loads,

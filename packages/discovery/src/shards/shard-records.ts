@@ -45,6 +45,8 @@ export interface MemberStatus {
 export interface MemberRecord extends MemberStatus {
   /** `host:pid`. */
   readonly process: string
+  /** Names the mark that the member leaves when it stops serving. Absent up to 0.9.0. */
+  readonly session?: string | undefined
   /** How long its slowest successful load has taken, rounded up to a second. */
   readonly slowestLoadMs?: number | undefined
   /** `id` is the ID of its instance in the registry. */
@@ -74,6 +76,11 @@ export function lockOf({ folder }: ShardPaths, shard: number): string {
   return `${folder}/partitions/${shard}`
 }
 
+/** An ephemeral znode. It shows that a member has left on purpose, and that its process still has its session. */
+export function formerMarkOf({ folder }: ShardPaths, session: string): string {
+  return `${folder}/former-${session}`
+}
+
 export function encodeSettings(count: number): string {
   return JSON.stringify({ format: FORMAT, count })
 }
@@ -97,6 +104,7 @@ export function decodeMember(data: Uint8Array | null): MemberRecord | undefined 
     format,
     id,
     process,
+    session,
     state,
     isSettled,
     intervalMs,
@@ -110,6 +118,7 @@ export function decodeMember(data: Uint8Array | null): MemberRecord | undefined 
   if (format !== FORMAT || address === undefined || typeof process !== 'string') return undefined
   return {
     process: process.slice(0, MAX_PROCESS_CHARS),
+    session: typeof session === 'string' ? session : undefined,
     address: { ...address, id: String(id) },
     state: STATES.find(known => known === state) ?? 'unready',
     isSettled: isSettled === true,

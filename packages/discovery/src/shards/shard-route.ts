@@ -3,6 +3,7 @@ import { ClosedError } from '@conclave/core'
 import type { ServiceRequest } from '../provider/service-request.ts'
 import { TermRoute } from '../service/term-route.ts'
 import { endWithOwner } from './event-stream.ts'
+import { OwnerLosses } from './owner-losses.ts'
 import { OwnerWatch } from './owner-watch.ts'
 import { shardOf } from './shard-key.ts'
 import { ShardMapReader, type ShardMap } from './shard-map.ts'
@@ -25,6 +26,7 @@ export class ShardRoute {
   /** Each shard has its own route, so a shard that moves or fails holds up no other. */
   readonly #entries = new Map<number, Entry>()
   readonly #owners: OwnerWatch
+  readonly #losses: OwnerLosses
   /** Calls wait on this route, which never has a holder, while the count is unknown. */
   #lobby: TermRoute | undefined
   #map: ShardMap | undefined
@@ -36,6 +38,7 @@ export class ShardRoute {
     this.#paths = paths
     this.#name = name
     this.#owners = new OwnerWatch(zk, paths, name)
+    this.#losses = new OwnerLosses(zk, paths)
   }
 
   findOwner(key: string, timeoutMs: number, signal: AbortSignal | undefined): Promise<OwnerAddress> {
@@ -87,8 +90,10 @@ export class ShardRoute {
     if (owner === undefined) return entry.route.setHolder(undefined)
     // A member keeps its znode until it has finished its requests.
     const isReplaced = (): boolean => entry.owner !== undefined && this.#map?.members.has(owner) === false
+    // A stream may outlast `asOwner`, and thus the membership.
+    const isLost = this.#losses.watch(owner)
     const follow = (response: Response): Response =>
-      endWithOwner(response, this.#zk.platform.clock, isReplaced)
+      endWithOwner(response, this.#zk.platform.clock, () => isReplaced() && isLost())
     entry.route.setHolder({ address: map.members.get(owner)!.address, isReplaced, follow })
   }
 
@@ -101,6 +106,7 @@ export class ShardRoute {
     for await (const map of new ShardMapReader(this.#zk, this.#paths).follow()) {
       this.#map = map
       this.#owners.update(map)
+      this.#losses.update(map.members)
       for (const [shard, entry] of this.#entries) this.#update(shard, entry, map)
       if (map.count !== undefined) this.#emptyLobby(COUNT_KNOWN)
     }

@@ -1,6 +1,9 @@
 import { expect, test } from 'vitest'
 import { endWithOwner, SILENCE_MS } from '../../src/shards/event-stream.ts'
+import { OwnerLosses } from '../../src/shards/owner-losses.ts'
 import { CLOSE_GRACE_MS } from '../../src/shards/owner-watch.ts'
+import { ShardMapReader } from '../../src/shards/shard-map.ts'
+import { shardPathsOf } from '../../src/shards/shard-records.ts'
 import { never, start } from './virtual-shards.ts'
 
 test('findOwner - waits for the first owner, and a timeout says what is missing', async () => {
@@ -75,4 +78,47 @@ test('fetchOwner - an event stream ends once its replaced owner is silent, and l
   expect([await text, isCancelled]).toEqual(['ab', true])
   const download = new Response('text')
   expect(endWithOwner(download, clock, () => true)).toBe(download)
+})
+
+/** Follows a single member. `readMembers` returns the present members. */
+async function followedOwner() {
+  const scene = await start(1)
+  const owner = await scene.replica()
+  const paths = shardPathsOf('shop')
+  const readMembers = async () => (await new ShardMapReader(scene.observer, paths).read()).members
+  const losses = new OwnerLosses(scene.observer, paths)
+  const members = await readMembers()
+  const [name, record] = [...members][0]!
+  losses.update(members)
+  return { ...scene, owner, losses, name, record, readMembers, isLost: losses.watch(name) }
+}
+
+test.each([
+  ['is lost when its session ends', false],
+  ['that has left on purpose is lost only when its session ends', true],
+])('fetchOwner - an owner %s', async (_, leaves) => {
+  const { owner, losses, readMembers, isLost, pass } = await followedOwner()
+  if (leaves) {
+    owner.stop()
+    await pass(100)
+    losses.update(await readMembers())
+    await pass(20_000)
+    expect([(await readMembers()).size, isLost()]).toEqual([0, false])
+  }
+  owner.process.freeze()
+  await pass(20_000)
+  losses.update(await readMembers())
+  await pass(100)
+  expect(isLost()).toBe(true)
+})
+
+test.each([
+  ['ready', true],
+  ['draining', false],
+  ['leaving', false],
+] as const)('fetchOwner - a 0.9.0 owner that was last seen as %s is lost: %s', async (state, expected) => {
+  const { losses, name, record, isLost } = await followedOwner()
+  losses.update(new Map([[name, { ...record, session: undefined, state }]]))
+  losses.update(new Map())
+  expect(isLost()).toBe(expected)
 })
