@@ -21,6 +21,11 @@ export function startingAt(servicePath: string): ReadonlyMap<string, ServiceInst
   return starting.get(servicePath) ?? new Map()
 }
 
+/** Whether the instance belongs to this thread, and has not passed its check yet. */
+export function isOwnUnchecked(servicePath: string, { id }: ServiceInstance): boolean {
+  return startingAt(servicePath).has(id) && agentVerdict()?.state === 'starting'
+}
+
 /** Adds the starting instances to a source. A listing takes precedence. */
 export function withStarting(source: InstanceSource, servicePath: string): InstanceSource {
   const mayStart =

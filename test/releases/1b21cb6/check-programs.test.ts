@@ -125,9 +125,20 @@ program('restarts although it waits to see itself listed', { both: 0 }, async st
     stage,
     `[await registry.list('shop'), cache.current, provider.current].every(hasSelf) &&
       (await registry.instanceIds('shop')).includes(id) &&
-      hasSelf((await shop.fetchAll('/')).map(({ instance }) => instance))`,
+      hasSelf((await shop.fetchAll('/', { includeUnready: true })).map(({ instance }) => instance))`,
   )
   return (await stage.conclave('restart --trial 0').ended).code
+})
+
+test("fetchAll - a starting replica's write reaches that replica in the background", async () => {
+  await using stage = new Stage()
+  const { cluster, up } = await startShop(
+    stage,
+    "replica === '0' || !console.log('responses:', String((await shop.fetchAll('/hang', { method: 'POST' })).length))",
+  )
+  await cluster.scale(2)
+  await printed(up, 'responses: 1')
+  await printed(up, '1 POST /hang')
 })
 
 test('register - a starting replica fetches only from ready replicas', async () => {

@@ -18,6 +18,8 @@ export interface RequestContext {
   readonly pick: (key: string | undefined, except: ReadonlySet<string>) => ServiceInstance | undefined
   /** Whether the provider has dropped the instance, although it has announced no departure. */
   readonly isLost: (instance: ServiceInstance) => boolean
+  /** Whether any instance is ready, even if the provider's tags exclude it. */
+  readonly hasReadyInstance: () => boolean
   /** See `FailureMemory.holdTrial`. */
   readonly holdTrial: (instance: ServiceInstance) => (() => void) | undefined
   /** Like `reportFailure`, for an attempt without a response. */

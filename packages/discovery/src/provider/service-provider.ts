@@ -198,6 +198,8 @@ export class ServiceProvider {
       serviceName: provider.#serviceName,
       provider,
       pick: (key, except) => provider.#pick(key, except),
+      hasReadyInstance: () =>
+        provider.#known.some(({ status, isFallback }) => status === 'up' && !isFallback),
       holdTrial: ({ id }) => provider.#failures.holdTrial(id, provider.#nowMs()),
       reportUnresponsive: ({ id }, error) => provider.#onUnresponsive(id, isUnreachable(error)),
       reportUnreachable: ({ id }) => provider.#onUnresponsive(id, true),

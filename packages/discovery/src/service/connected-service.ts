@@ -27,6 +27,7 @@ import { requestContextOf } from '../provider/service-provider.ts'
 import { ServiceRequest, type Address } from '../provider/service-request.ts'
 import { ReachSurvey } from '../reach/reach-survey.ts'
 import type { Registration } from '../registration.ts'
+import type { ServiceInstance } from '../service-instance.ts'
 import { PROVIDER_OPTIONS, ServiceRegistry, standInsPath } from '../service-registry.ts'
 import { checkKey } from '../shards/shard-key.ts'
 import { ShardOwner } from '../shards/shard-owner.ts'
@@ -40,6 +41,7 @@ import type {
   StreamingService,
   StreamingShards,
 } from '../shards/shards.ts'
+import { isOwnUnchecked } from '../starting-instances.ts'
 import { DrainingServer } from './draining-server.ts'
 import { explainShutdown } from './explain-shutdown.ts'
 import { LeaderRoute } from './leader-route.ts'
@@ -179,7 +181,7 @@ export class ConnectedService implements StreamingService {
       const loading = deliversToUnready ? orAborted(this.#unready.loadBriefly(), request.signal) : undefined
       const choosing = Promise.all([this.#instances(request), loading]).then(([context]) => ({
         context,
-        listed: context.provider.current,
+        listed: this.#awaited(context),
       }))
       if (deliversToUnready) {
         // The delivery outlasts this call, so it has its own deadline, and ignores the caller's signal.
@@ -269,6 +271,13 @@ export class ConnectedService implements StreamingService {
 
   asLeader<Result>(work: (leadership: Leadership) => Result | Promise<Result>): Promise<Result> {
     return this.#leader.admit(work)
+  }
+
+  /** The instances whose responses `fetchAll` awaits. A starting replica may answer only after its own `fetchAll` has returned. */
+  #awaited({ provider, hasReadyInstance }: RequestContext): readonly ServiceInstance[] {
+    return provider.current.filter(
+      each => !(isOwnUnchecked(this.#paths.instances, each) && hasReadyInstance()),
+    )
   }
 
   /** A loopback address names no machine, and a custom fetch may reach the instances through a proxy. */

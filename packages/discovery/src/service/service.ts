@@ -86,7 +86,10 @@ export interface Service {
   ): Promise<Registration<Payload>>
   /** Sends a request to one instance, with the load balancing and retries of `ServiceProvider.fetch`. Also rejects with `TimeoutError`. */
   fetch(path: string, init?: ServiceFetchInit): Promise<Response>
-  /** Sends a request once to every instance, including this process. Resolves with one response or error for each. */
+  /**
+   * Sends a request once to every instance, including this process. Resolves with one response or error for each. While
+   * another replica is ready, a replica that has not passed its `--check` counts as unready, even in its own calls.
+   */
   fetchAll(path: string, init?: ServiceFetchInit): Promise<InstanceResponse[]>
   /**
    * Sends a request to the leader, and waits through a failover. It repeats a request that is not idempotent only if no
