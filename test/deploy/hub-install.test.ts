@@ -121,6 +121,7 @@ test(
       expect(await three.run('conclave hub token')).toBe(`${token}\n`)
       expect(await invocations()).toEqual(before)
       await expectRefusal(two, `${JOIN} <~/foreign`, 'another cluster than the data')
+      await expectRefusal(two, `${JOIN} --wait-for-token </dev/null`, 'needs the join token')
       await expectRefusal(one, INIT.replace('host-3', 'backup-server'), 'to change the peers')
       await expectRefusal(one, `${JOIN} --restore ~/saved.backup`, '--restore needs an empty hub')
       const secret = /SECRET="(.*)"/.exec(await two.run('cat /etc/conclave-hub.env'))![1]

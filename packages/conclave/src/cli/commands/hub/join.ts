@@ -9,6 +9,10 @@ export function hubJoinCommand(): Command {
       '--systemd',
       "run the hub as a systemd unit, now and at every boot; needs root (default: print the hub's environment variables)",
     )
+    .option(
+      '--wait-for-token',
+      'require a token even if this machine has its hub, and wait for it (default: wait 2s for a pipe)',
+    )
     .addHelpText(
       'after',
       `
@@ -22,8 +26,11 @@ Example:
     .action(join)
 }
 
-async function join({ systemd }: { readonly systemd?: true }, command: Command): Promise<void> {
-  if (systemd) return (await import('./install/join-peer.ts')).joinPeer(command)
+async function join(
+  { systemd, waitForToken }: { readonly systemd?: true; readonly waitForToken?: true },
+  command: Command,
+): Promise<void> {
+  if (systemd) return (await import('./install/join-peer.ts')).joinPeer(command, waitForToken === true)
   const hub = command.parent!
   const unused = hub.options.find(option => hub.getOptionValueSource(option.attributeName()) === 'cli')
   if (unused !== undefined)

@@ -9,14 +9,14 @@ import { openRestore } from './pending-restore.ts'
 import { readOptionalToken, requireToken } from './read-token.ts'
 
 /** `hub join --systemd`: installs, replaces, restores or upgrades one of three hubs. */
-export async function joinPeer(command: Command): Promise<void> {
+export async function joinPeer(command: Command, waitsForToken: boolean): Promise<void> {
   const hub = inspectHub(command, PEER_FLAGS)
   const values = command.parent!.opts<HubValues>()
   if (hub.data === 'single' && !isPeer(hub.variables))
     throw new UsageError(
       "this machine has a single hub with data: run 'conclave hub init --peers HOSTS --systemd' here, and join the other two machines",
     )
-  const token = await (isPeer(hub.variables)
+  const token = await (isPeer(hub.variables) && !waitsForToken
     ? readOptionalToken({ mayPrompt: hub.data === 'none' })
     : requireToken())
   const changes = token === undefined ? {} : changesFor(hub, token)

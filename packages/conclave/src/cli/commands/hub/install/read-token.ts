@@ -1,6 +1,6 @@
 import { createInterface } from 'node:readline'
 import { nodeClock, UsageError, type Timer } from '@conclave/core'
-import { say } from '../../../terminal/output.ts'
+import { say, warn } from '../../../terminal/output.ts'
 import type { Variables } from '../options.ts'
 import { hasWholeToken, MAX_TOKEN_BYTES, parseToken } from './join-token.ts'
 
@@ -65,8 +65,11 @@ function readPipe(isOptional: boolean): Promise<string> {
       resolve(text)
     }
     const timer = nodeClock.setTimer(PIPE_TIMEOUT_MS, () => {
-      if (isOptional) finish()
-      else say('Waiting for the join token on standard input.')
+      if (!isOptional) return say('Waiting for the join token on standard input.')
+      warn(
+        `no join token has arrived on standard input within ${PIPE_TIMEOUT_MS / 1_000} s, so this hub keeps its old secret; to wait for a token, pass --wait-for-token`,
+      )
+      finish()
     })
     stdin.setEncoding('latin1').on('end', finish).on('error', finish)
     stdin.on('data', (chunk: string) => {
