@@ -8,6 +8,8 @@ export interface LogSettings {
   readonly combinedFile?: string | undefined
   /** Whether each replica has its own files, as `out-0.log` for `out.log`. */
   readonly numbersFiles?: boolean | undefined
+  /** These paths keep a number at their end, which the replica's number would otherwise replace, as under pm2. */
+  readonly wholePaths?: readonly string[] | undefined
   /** See `formatDate`. */
   readonly dateFormat?: string | undefined
   readonly isJson?: boolean | undefined
@@ -21,6 +23,7 @@ export interface ReplicaLines {
   readonly text: string
 }
 
+const ENDING = /(-\d+)?\.log$/
 const TOKEN = /\[([^\]]+)\]|YYYY|YY|M{1,4}|D{1,2}|d{1,4}|H{1,2}|h{1,2}|m{1,2}|s{1,2}|SSS|Z{1,2}|[aA]/g
 const MONTHS = 'January February March April May June July August September October November December'.split(
   ' ',
@@ -33,7 +36,31 @@ export function pathsOf(
 ): readonly string[] {
   const paths = [isError ? settings.errorFile : settings.outFile, settings.combinedFile]
   return [...new Set(paths.filter(path => path !== undefined))].map(path =>
-    settings.numbersFiles ? path.replace(/(-\d+)?\.log$/, `-${place}.log`) : path,
+    settings.numbersFiles
+      ? path.replace(settings.wholePaths?.includes(path) ? /\.log$/ : ENDING, `-${place}.log`)
+      : path,
+  )
+}
+
+/**
+ * Returns the value for `wholePaths`: the paths whose numbered files would also be files of `others` under another name.
+ * pm2 needs no such rule, because it numbers the replicas of all apps together.
+ */
+export function collidingPathsOf(
+  own: LogSettings,
+  others: readonly LogSettings[],
+  replicas: number,
+): readonly string[] {
+  const namedPaths = (settings: LogSettings): readonly string[] =>
+    [settings.outFile, settings.errorFile, settings.combinedFile].filter(path => path !== undefined)
+  const collides = (path: string, other: string, isNumbered: boolean = false): boolean =>
+    other !== path &&
+    other.replace(ENDING, '.log') === path.replace(ENDING, '.log') &&
+    (isNumbered || Number(/-(\d+)\.log$/.exec(other)?.[1]) < replicas)
+  return (own.numbersFiles ? namedPaths(own) : []).filter(
+    path =>
+      /-\d+\.log$/.test(path) &&
+      others.some(other => namedPaths(other).some(each => collides(path, each, other.numbersFiles))),
   )
 }
 

@@ -1,10 +1,12 @@
-import { dirname } from 'node:path'
-import { codeOf, isRecord, movePath, realPathOf, UsageError } from '@conclave/core'
+import { dirname, resolve } from 'node:path'
+import { codeOf, expandHome, isRecord, movePath, realPathOf, UsageError } from '@conclave/core'
 import type { Option } from 'commander'
 import type { DefaultsVersion } from '../../api/defaults/versions.ts'
 import { canSavePlan } from '../input/defaults-option.ts'
+import { collidingPathsOf, type LogSettings } from '../agents/log-settings.ts'
 import { readEnvFiles, relocated } from '../input/env-file.ts'
 import { Fields } from './app-fields.ts'
+import { logSettingsOf } from './app-logs.ts'
 import { portPlanOf, type PortPlan } from './app-ports.ts'
 import { appOf, namesOf, textsOf, type App, type FileContext } from './app.ts'
 import { loadWithVariables, type Variables } from './caller-variables.ts'
@@ -88,6 +90,11 @@ export async function readEcosystem(
   )
   const ignored = [...new Set([...top.unread, ...planned.flatMap(({ app }) => app.ignoredKeys)])]
   const lacksEnvironment = environment !== undefined && !planned.some(({ app }) => app.hasEnvironment)
+  // Another agent may run the apps that `only` leaves out.
+  const allLogs = [
+    ...planned.map(({ app }) => app.settings.logs),
+    ...named.filter(each => !chosen.includes(each)).map(({ value }) => logsOfOtherApp(value, context)),
+  ].filter(logs => logs !== undefined)
   return {
     apps: planned.map(({ app: { name, folder: own, command, variables, conventions }, ports }) => ({
       name,
@@ -97,7 +104,7 @@ export async function readEcosystem(
         variables,
         conventions: { ...conventions, port: ports.port, unreachableAdvice: ports.unreachableAdvice },
       },
-      settings: ports.settings,
+      settings: withOwnLogFiles(ports.settings, allLogs),
       obstacle: command.obstacle,
       advice: ports.advice,
     })),
@@ -113,6 +120,22 @@ export async function readEcosystem(
       ...planned.flatMap(({ ports }) => ports.warnings),
     ],
   }
+}
+
+function logsOfOtherApp(value: unknown, { file, base, nameOf }: FileContext): LogSettings | undefined {
+  const fields = new Fields(value as Readonly<Record<string, unknown>>, file)
+  const cwd = resolve(base, expandHome(fields.leniently(() => fields.text('cwd')) ?? ''))
+  return logSettingsOf(fields, { cwd, nameOf })
+}
+
+function withOwnLogFiles(settings: App['settings'], allLogs: readonly LogSettings[]): App['settings'] {
+  const { logs = {}, nodes } = settings
+  const wholePaths = collidingPathsOf(
+    logs,
+    allLogs.filter(other => other !== logs),
+    nodes,
+  )
+  return wholePaths.length === 0 ? settings : { ...settings, logs: { ...logs, wholePaths } }
 }
 
 interface AppWithPorts {

@@ -5,6 +5,7 @@ import { availableParallelism } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { temporaryFolder } from '@conclave/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { pathsOf } from '../../../src/cli/agents/log-settings.ts'
 import { upCommand } from '../../../src/cli/commands/up/command.ts'
 import { readEcosystem } from '../../../src/cli/ecosystem/ecosystem.ts'
 
@@ -449,6 +450,23 @@ test('ecosystem - leaves out a default that would give two apps one port', async
   const { apps, warnings } = await read('a.config.js', text, { defaults: '0.10' })
   expect(apps).toMatchObject([{ listen: LOOPBACK, hasOpenInput: true }, { variables: { PORT: '8000' } }])
   expect(warnings.join()).toContain('its env decides PORT')
+})
+
+test.each([
+  ["instances: 1, out_file: 'api-8002.log'", undefined, ['./api-8001-0.log', './api-8002-0.log']],
+  ["instances: 1, out_file: 'api-8002.log'", ['app'], ['./api-8001-0.log']],
+  ["instances: 1, log_file: 'api.log'", undefined, ['./api-8001-0.log', './api-0.log']],
+  ["out_file: 'api-0.log'", undefined, ['./api-8001-0.log', './api-0.log']],
+  ["out_file: 'api-8002.log'", undefined, ['./api-0.log', './api-8002.log']],
+  ["instances: 1, out_file: 'bot-8002.log'", undefined, ['./api-0.log', './bot-0.log']],
+])('ecosystem - api-8001.log beside an app with %s and --only %s gives %s', async (keys, only, paths) => {
+  const file = js(
+    `{ script: 'app.js', instances: 1, out_file: 'api-8001.log' }, { script: 'bot.py', ${keys} }`,
+  )
+  const { apps } = await read(...file, { only })
+  expect(apps.flatMap(({ logs }: { logs: object }) => pathsOf(logs, { place: 0, isError: false }))).toEqual(
+    paths,
+  )
 })
 
 test("ecosystem - a caller's variables reach only what the file reads or dotenv would set", async () => {
