@@ -9,15 +9,20 @@ import { lastCrashAtMs, listSavedLogs, readSavedLog, savedFilesOf } from '../../
 import { connectionOf } from '../../input/connection-options.ts'
 import { say } from '../../terminal/output.ts'
 
-/** Whether this folder's agent has gone. Its saved logs then matter more than the agent of another folder. */
+/** Whether this folder's agent has gone. Its saved logs then matter more than an agent of other programs in another folder. */
 export function hasOnlySavedLogs(
   values: AgentValues,
   command: Command,
   running: readonly AgentEntry[],
 ): boolean {
-  const hasOwn = (entries: readonly AgentEntry[]): boolean =>
-    agentsOfFolder(candidatesOf(entries, values, command), process.cwd(), false).length > 0
-  return !hasOwn(running) && hasOwn(listSavedLogs())
+  const cwd = process.cwd()
+  const candidates = candidatesOf(running, values, command)
+  if (agentsOfFolder(candidates, cwd, false).length > 0) return false
+  const saved = agentsOfFolder(candidatesOf(listSavedLogs(), values, command), cwd, false)
+  const names = new Set(saved.flatMap(({ programs }) => programs))
+  const reached =
+    connectionOf(values).connect === undefined ? matchAgents(candidates, values.name, cwd) : candidates
+  return names.size > 0 && !reached.some(({ programs }) => programs.some(name => names.has(name)))
 }
 
 /** Returns whether there was a log to show. */
