@@ -6,6 +6,7 @@ import type { BakeReport, RestartOrder } from './machines/release-machine.ts'
 import type {
   CommittedRelease,
   CopyInfo,
+  Fallback,
   FurtherNode,
   ProgramHealth,
   RestartAnswer,
@@ -62,6 +63,7 @@ export interface SupervisorSnapshot {
   readonly bake: BakeReport | undefined
   /** The name of the folder that this host has last rejected, or is trying. */
   readonly rejectedFolder: string | undefined
+  readonly fallback: Fallback | undefined
   /** Absent before the first plan. */
   readonly committed: CommittedRelease | undefined
   /** The program has worked, and no replica has ever joined the cluster. */

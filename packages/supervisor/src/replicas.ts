@@ -231,7 +231,7 @@ export class Replicas {
       case 'rollingBack':
         return logger.log('warn', 'the agent rolls back', { to: effect.to.path, reason: effect.failure })
       case 'remember':
-        files.remember(effect.good, effect.rejected)
+        files.remember(effect.good, effect.rejected, effect.mayRetry)
         return coordinator.onChange()
       case 'warn':
         return logger.log('warn', effect.warning)

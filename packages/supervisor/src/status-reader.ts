@@ -3,6 +3,7 @@
 
 import type {
   CommittedRelease,
+  Fallback,
   CopyInfo,
   FurtherNode,
   ProgramHealth,
@@ -53,6 +54,10 @@ export class StatusReader {
 
   get rollout(): RolloutInfo | undefined {
     return this.#supervisor.releases.progress
+  }
+
+  get fallback(): Fallback | undefined {
+    return this.#supervisor.releases.fallback
   }
 
   get committed(): CommittedRelease | undefined {
@@ -152,6 +157,11 @@ export class StatusReader {
         : { place, isHealthy: state === 'ready' || ending?.isFinished === true, problem },
     )
     const outage = history.judge(wanted, nowMs)
+    // The crash loop that has caused a fallback lasts for another minute, and must not hide that fallback.
+    const problem =
+      releases.fallback === undefined
+        ? (outage ?? mixed)
+        : [mixed, outage].filter(Boolean).join('; ') || undefined
     const waiting = table.wanted.filter(({ ending }) => ending?.isFinished).length
     const { unreachable } = this
     return {
@@ -160,7 +170,7 @@ export class StatusReader {
       restarts,
       failures: history.failures,
       lastFailure: history.lastFailure?.slice(0, MAX_PROBLEM_CHARS),
-      problem: (failedRollback ?? outage ?? mixed)?.slice(0, MAX_PROBLEM_CHARS),
+      problem: (failedRollback ?? problem)?.slice(0, MAX_PROBLEM_CHARS),
       ...(waiting > 0 && { waiting }),
       ...(unreachable !== undefined && { unreachable }),
     }

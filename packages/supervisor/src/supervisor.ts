@@ -151,6 +151,7 @@ export class Supervisor {
       traffic: views.traffic,
       bake: views.bake,
       rejectedFolder: this.#files.rejectedFolder,
+      fallback: views.fallback,
       committed: views.committed,
       onlyServes: views.onlyServes,
       hasReadyService: table.ready.some(({ reports }) => reports.member === undefined),
@@ -185,7 +186,7 @@ export class Supervisor {
   #chooseRelease({ releases, resumes }: HostPlan): void {
     if (resumes !== undefined) {
       const { release, settledId } = resumes
-      return this.#replicas.step({ type: 'started', release: this.#files.resume(release), settledId })
+      return this.#replicas.step({ type: 'started', ...this.#files.resume(release), settledId })
     }
     const { comparesFolders } = this.#files
     const identify = ({ info, ...release }: Release): Release => {

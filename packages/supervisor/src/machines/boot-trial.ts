@@ -5,13 +5,17 @@ import { CRASH_LOOP_FAILURES, CRASH_WINDOW_MS } from './failure-history.ts'
 import type { Release } from './release.ts'
 import type { ReplicaView } from './replica-machine.ts'
 
+/** The healer's own backoff is never longer. A host does not wait out a longer `restart_delay` without a replica. */
+const MAX_RETRY_DELAY_MS = 30_000
+
 export class BootTrial {
   readonly release: Release
   /** The last good release. */
   readonly fallback: Release
   #upSinceMs: number | undefined
   #failure: string | undefined
-  readonly #failed = new Set<number>()
+  /** The IDs of the failed replicas of each place. */
+  readonly #failed = new Map<number, Set<number>>()
 
   constructor(release: Release, fallback: Release) {
     this.release = release
@@ -22,15 +26,19 @@ export class BootTrial {
     return this.#upSinceMs !== undefined
   }
 
-  /** Returns why the release must go: it has failed to start, or has entered a crash loop soon afterwards. */
+  /** Returns why the release must go: it has entered a crash loop at or soon after its start, or no retry can help. */
   observe(replicas: Iterable<ReplicaView>, nowMs: number): string | undefined {
     if (nowMs - (this.#upSinceMs ?? nowMs) >= CRASH_WINDOW_MS) return this.#failure
-    for (const { id, release, wasUp, ending, isKilledOnPurpose } of replicas) {
+    for (const { id, place, release, wasUp, ending, isKilledOnPurpose } of replicas) {
       if (release !== this.release) continue
       if (wasUp) this.#upSinceMs ??= nowMs
       if (ending?.problem === undefined || isKilledOnPurpose) continue
-      this.#failed.add(id)
-      if (!this.hasStarted || this.#failed.size >= CRASH_LOOP_FAILURES) this.#failure ??= ending.problem
+      const failed = (this.#failed.get(place) ?? new Set<number>()).add(id)
+      this.#failed.set(place, failed)
+      const cannotRetry =
+        ending.exit?.error !== undefined || (ending.restartDelayMs ?? 0) > MAX_RETRY_DELAY_MS
+      if (failed.size >= CRASH_LOOP_FAILURES || (cannotRetry && !this.hasStarted))
+        this.#failure ??= ending.problem
     }
     return this.#failure
   }

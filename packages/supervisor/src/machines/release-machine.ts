@@ -4,7 +4,7 @@
 import { assert, type Machine } from '@conclave/core'
 import { BootTrial } from './boot-trial.ts'
 import type { Comparison } from './failure-rule.ts'
-import { describeRelease, type CommittedRelease, type RolloutInfo } from './status.ts'
+import { describeRelease, type CommittedRelease, type Fallback, type RolloutInfo } from './status.ts'
 import { haveSameRecipe, type Release } from './release.ts'
 import { findUnmovedLink, MixedReleases, type FleetReleases } from './mixed-releases.ts'
 import { ReleaseJudge } from './release-judge.ts'
@@ -31,6 +31,8 @@ export interface FirstRelease {
   readonly fallback?: Release | undefined
   /** Why the agent cannot start the release on disk. */
   readonly problem?: string | undefined
+  /** Why the agent does not try the release on disk. */
+  readonly skipped?: { readonly reason: string; readonly isExpected: boolean } | undefined
 }
 
 /** The outcomes of the latest restart with `bakeMs`. @internal */
@@ -76,8 +78,13 @@ export type ReleaseEffect =
       readonly failure: string | undefined
       readonly warnings: readonly string[]
     }
-  /** For the next start of the agent. A release counts as rejected until its commit. */
-  | { readonly type: 'remember'; readonly good: Release; readonly rejected?: Release }
+  /** For the next start of the agent. A release counts as rejected until its commit. With `mayRetry`, that start tries it again. */
+  | {
+      readonly type: 'remember'
+      readonly good: Release
+      readonly rejected?: Release
+      readonly mayRetry?: boolean
+    }
 
 interface Restart extends RestartOrder {
   /** `watching`: all replicas are replaced, but the lead has moved within the last trial period, or the release bakes. `converging`: after the commit. */
@@ -104,6 +111,8 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
   bake: BakeReport | undefined
   /** The last committed release. With `rollback`, healing and scaling start it. */
   good: Release | undefined
+  /** Set until the next commit. */
+  fallback: Fallback | undefined
   readonly #table: TableView
   readonly #mixed = new MixedReleases()
   readonly #judge = new ReleaseJudge()
@@ -216,7 +225,8 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
         this.good = event.release
         this.#settledId = event.settledId
         this.#bootTrial = event.fallback && new BootTrial(event.release, event.fallback)
-        this.#bootProblem = event.problem && this.#describeFallback(event.problem)
+        if (event.problem !== undefined) this.#bootProblem = this.#noteFallback(event.problem)
+        if (event.skipped !== undefined) this.#noteFallback(event.skipped.reason, event.skipped.isExpected)
         return []
       case 'counted':
         this.#judge.count(event.release, event.tallies, nowMs)
@@ -306,8 +316,10 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
     if (this.#current !== undefined || (crash === undefined && !isRejected)) return []
     const failure =
       crash === undefined ? 'another host has rejected it' : `${release.info.folder} has failed: ${crash}`
-    const remember = this.#endBootTrial(trial)
-    if (crash !== undefined) this.#bootProblem = this.#describeFallback(failure)
+    // The cause of a crash may pass, such as an outage of the database.
+    const remember = this.#endBootTrial(trial, crash !== undefined)
+    const description = this.#noteFallback(failure)
+    if (crash !== undefined) this.#bootProblem = description
     this.#current = { ...BOOT_ROLLBACK, phase: 'rollingBack', release, failure, successors: [], warnings: [] }
     return [remember, { type: 'rollingBack', to: trial.fallback, failure }, this.#convergeOn(trial.fallback)]
   }
@@ -317,15 +329,18 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
     return rejected.includes(info.folder) && last?.folder !== info.folder
   }
 
-  #endBootTrial({ release, fallback }: BootTrial): ReleaseEffect {
+  #endBootTrial({ release, fallback }: BootTrial, mayRetry: boolean = false): ReleaseEffect {
     this.#bootTrial = undefined
     this.good = fallback
     this.#settledId = fallback.info.restartId
-    return { type: 'remember', good: fallback, rejected: release }
+    return { type: 'remember', good: fallback, rejected: release, mayRetry }
   }
 
-  #describeFallback(reason: string): string {
-    return `the agent runs the last good release, ${this.good!.info.folder}, until the next restart, because ${reason}`
+  /** Returns the description. */
+  #noteFallback(reason: string, isExpected: boolean = false): string {
+    const description = `the agent runs the last good release, ${this.good!.info.folder}, until the next restart, because ${reason}`
+    this.fallback = { description, isExpected }
+    return description
   }
 
   #begin(nowMs: number): readonly ReleaseEffect[] {
@@ -445,7 +460,7 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
     this.good = good
     // A canary is the operator's choice, so no catching up may replace it.
     this.#settledId = restart.isCanary ? this.#fleet.last?.id : restart.id
-    this.#whyBehind = this.#bootTrial = this.#bootProblem = undefined
+    this.#whyBehind = this.#bootTrial = this.#bootProblem = this.fallback = undefined
     restart.failure = undefined
     this.#reportBake()
     this.#judge.commit(this.#nowMs)

@@ -110,6 +110,14 @@ export interface CommittedRelease {
   readonly settledId?: string | undefined
 }
 
+/** The agent runs the last good release instead of the release that its start has found on disk. @internal */
+export interface Fallback {
+  /** A whole sentence, with the cause. */
+  readonly description: string
+  /** A restart on this host has rejected the release on disk, so the operator has already seen a failure. */
+  readonly isExpected: boolean
+}
+
 /** A host's result of a restart. @internal */
 export interface RestartAnswer {
   /** The id of the request. */

@@ -140,13 +140,15 @@ export class ReleaseFiles {
     }
     warn('the release on disk was rejected, so the agent starts the last good release')
     this.remember(lastGood, onDisk)
-    return { release: lastGood }
+    const isExpected = rejected.includes(onDisk.path)
+    const reason = isExpected ? `${folder} was rejected` : `another host has rejected ${folder}`
+    return { release: lastGood, skipped: { reason, isExpected } }
   }
 
   /** Chooses the release for a start without servers. Nobody can say whether the fleet has accepted a new folder, so a pinned release stays. */
-  resume(committed: ReleaseInfo): Release {
+  resume(committed: ReleaseInfo): FirstRelease {
     const onDisk = this.onDisk()
-    const { good = onDisk.path } = this.#recall()
+    const { good = onDisk.path, rejected } = this.#recall()
     const hasMoved = good !== onDisk.path && existsSync(good)
     if (hasMoved)
       this.#logger.log('warn', 'the agent starts the last good release instead of the release on disk', {
@@ -154,12 +156,18 @@ export class ReleaseFiles {
         onDisk: onDisk.path,
       })
     const release = hasMoved ? this.#releaseAt(good, this.#goodRecipe ?? this.#recipe) : onDisk
-    return release.info.folder === committed.folder ? { ...release, info: committed } : release
+    const isExpected = rejected.includes(onDisk.path)
+    const reason = `${onDisk.info.folder} ${isExpected ? 'was rejected' : 'cannot be tried while no server answers'}`
+    return {
+      release: release.info.folder === committed.folder ? { ...release, info: committed } : release,
+      skipped: hasMoved ? { reason, isExpected } : undefined,
+    }
   }
 
   /** A file that cannot be written only costs the memory, so it stops nothing. */
-  remember(good: Release, rejected?: Release): void {
-    const paths = new Set([...this.#recall().rejected, rejected?.path ?? good.path])
+  remember(good: Release, rejected?: Release, mayRetry: boolean = false): void {
+    const paths = new Set(this.#recall().rejected)
+    if (rejected !== undefined && !mayRetry) paths.add(rejected.path)
     paths.delete(good.path)
     if (rejected?.path !== good.path) this.rejectedFolder = rejected?.info.folder
     try {
@@ -180,7 +188,7 @@ export class ReleaseFiles {
     try {
       if (this.#options.rollback === true) return readMemory(this.#memoryFile())
     } catch {
-      // The user has no home folder. `remember` warns of that.
+      // The user has no home folder, or the file has a newer format. `remember` warns of both.
     }
     return { rejected: [] }
   }

@@ -3,14 +3,14 @@ import { CRASH_WINDOW_MS } from '../../src/machines/failure-history.ts'
 import { releaseAt, Script } from './script.ts'
 
 /** The agent has started v2, which no restart has accepted. */
-function booted(): Script {
+function booted(count = 1): Script {
   const script = new Script({
     rollback: true,
     first: { release: releaseAt('v2'), fallback: releaseAt('v1') },
   })
   script.disk = releaseAt('v2')
-  script.scale(1)
-  expect(script.take()).toEqual(['launch 1 at 0 from v2'])
+  script.scale(count)
+  expect(script.take()[0]).toBe('launch 1 at 0 from v2')
   return script
 }
 
@@ -24,19 +24,31 @@ const tellRejected = (script: Script, isRestarting: boolean, folder?: string): v
     isRestarting,
   })
 
-test('boot - a release that fails to start gives way to the last good one, until a restart succeeds', () => {
+test('boot - keeps a release although each of its replicas fails its first start', () => {
+  const script = booted(4)
+  for (const id of [1, 2, 3, 4]) script.end(id, 3)
+  for (const id of [5, 6, 7, 8]) script.bringUp(id)
+  expect([script.machine.releases.good!.path, script.machine.releases.fallback]).toEqual(['v2', undefined])
+})
+
+test('boot - a release that fails to start three times gives way to the last good one, until a restart succeeds', () => {
   const script = booted()
-  script.end(1, 3)
-  script.bringUp(2)
-  expect(script.take().slice(0, 2)).toEqual(['remember v1, not v2', 'launch 2 at 0 from v1'])
-  expect(script.problem).toBe(
+  for (const id of [1, 2]) {
+    script.end(id, 3)
+    script.wait(1_000)
+  }
+  script.take()
+  script.end(3, 3)
+  script.bringUp(4)
+  expect(script.take().slice(0, 2)).toEqual(['remember v1, retry v2', 'launch 4 at 0 from v1'])
+  expect(script.problem).toContain(
     'the agent runs the last good release, v1, until the next restart, because v2 has failed: it ended with exit code 3',
   )
   script.disk = releaseAt('v3')
   script.restart()
-  script.bringUp(3)
-  script.end(2)
-  expect(script.problem).toBeUndefined()
+  script.bringUp(5)
+  script.end(4)
+  expect([script.problem, script.machine.releases.fallback]).toEqual([undefined, undefined])
 })
 
 test.each([

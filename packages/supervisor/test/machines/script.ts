@@ -183,7 +183,7 @@ export class Script {
         break
       case 'remember':
         this.#log.push(
-          `remember ${effect.good.path}${effect.rejected ? `, not ${effect.rejected.path}` : ''}`,
+          `remember ${effect.good.path}${effect.rejected ? `, ${effect.mayRetry ? 'retry' : 'not'} ${effect.rejected.path}` : ''}`,
         )
         break
       case 'repairing':

@@ -279,10 +279,10 @@ export class Host {
     this.scale(this.#count)
   }
 
-  #remember(good: string, rejected?: string): void {
+  #remember(good: string, rejected?: string, mayRetry = false): void {
     this.#memory = {
       good,
-      rejected: [...this.#memory.rejected, rejected ?? good].filter(path => path !== good),
+      rejected: [...this.#memory.rejected, (!mayRetry && rejected) || good].filter(path => path !== good),
     }
     if (rejected !== good) this.#rejectedFolder = rejected
     this.#hasChanged = true
@@ -373,7 +373,7 @@ export class Host {
       case 'resolve':
         return this.step({ type: 'resolved', release: this.#releaseAt(this.link), warnings: [] })
       case 'remember':
-        return this.#remember(effect.good.path, effect.rejected?.path)
+        return this.#remember(effect.good.path, effect.rejected?.path, effect.mayRetry)
       case 'answer':
         if (effect.id === this.#served) this.#answer = effect
         return

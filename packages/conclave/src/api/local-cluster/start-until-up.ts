@@ -1,4 +1,4 @@
-import type { Agent } from '@conclave/cluster'
+import { supervisorOf, type Agent } from '@conclave/cluster'
 import { ConclaveError, deferred, orAborted, UsageError } from '@conclave/core'
 
 /** If processes end this often before any copy is up, the start has failed. */
@@ -25,7 +25,10 @@ export async function startUntilUp(
       const times = (failedStarts.get(place) ?? 0) + 1
       failedStarts.set(place, times)
       const wasKilled = killer === 'SIGKILL'
-      if (error === undefined && times < (wasKilled ? MAX_KILLED_STARTS : MAX_FAILED_STARTS))
+      const limit = error !== undefined ? 1 : wasKilled ? MAX_KILLED_STARTS : MAX_FAILED_STARTS
+      // The last good release gets its own tries.
+      const hasFallenBack = supervisorOf(agent).snapshot().fallback !== undefined
+      if (times < limit + (hasFallenBack ? MAX_FAILED_STARTS : 0))
         return wasKilled ? onSlowStart?.(problem) : undefined
       const message =
         error === undefined

@@ -148,6 +148,7 @@ export class AppRun {
     if (this.#portProblem !== undefined && !agent.isStopped)
       return { reason: prefix + this.#portProblem, isSlow: false }
     if (outcome === undefined) return undefined
+    if (outcome.isFallback) return { ...outcome, reason: `${name}: ${outcome.reason}` }
     const advice = describeCollision(this.app, this.lastFailure) ?? this.#inputAdvice ?? this.app.advice
     return {
       ...outcome,

@@ -1,6 +1,6 @@
-import type { Agent, AgentNode } from '@conclave/cluster'
+import { supervisorOf, type Agent, type AgentNode } from '@conclave/cluster'
 import { nodeClock, type Timer } from '@conclave/core'
-import { duration } from '../../terminal/output.ts'
+import { duration, warn } from '../../terminal/output.ts'
 
 /** A start has failed when the replicas of one place have failed this often. */
 const MAX_FAILED_STARTS = 3
@@ -16,6 +16,8 @@ export interface NotReady {
   readonly reason: string
   /** The agent may still succeed, because the program is only slow, or waits for something else. */
   readonly isSlow: boolean
+  /** The replicas are ready, but run the last good release instead of the release on disk. */
+  readonly isFallback?: boolean
 }
 
 /**
@@ -47,14 +49,20 @@ export function untilReady(
       for (const off of offs) off()
       resolve(outcome)
     }
+    const pass = (): void => {
+      const { fallback } = supervisorOf(agent).snapshot()
+      if (fallback?.isExpected === false)
+        return finish({ reason: fallback.description, isSlow: false, isFallback: true })
+      if (fallback !== undefined) warn(fallback.description)
+      finish()
+    }
     const check = (): void => {
       const ready = agent
         .nodes()
         .filter(
           ({ place, state, problem }) => (state === 'up' || finished.has(place)) && problem === undefined,
         )
-      if (hasStarted && ready.length >= agent.size)
-        return void (trial ??= nodeClock.setTimer(TRIAL_MS, () => finish()))
+      if (hasStarted && ready.length >= agent.size) return void (trial ??= nodeClock.setTimer(TRIAL_MS, pass))
       trial?.cancel()
       trial = undefined
     }
@@ -73,13 +81,16 @@ export function untilReady(
         if (problem === undefined && restartDelayMs > 0) finished.add(place)
         else finished.delete(place)
         if (problem === undefined) return check()
-        if (restartDelayMs > MAX_RETRY_DELAY_MS)
+        // The last good release gets its own tries.
+        const hasFallenBack = supervisorOf(agent).snapshot().fallback !== undefined
+        const limit = (hasFallenBack ? 2 : 1) * MAX_FAILED_STARTS
+        if (restartDelayMs > MAX_RETRY_DELAY_MS && !hasFallenBack)
           return finish({ reason: `${problem}, and restart_delay defers its next start`, isSlow: true })
         lastProblem = problem
         failures.set(place, (failures.get(place) ?? 0) + 1)
-        if (failures.get(place) === MAX_FAILED_STARTS)
+        if (failures.get(place) === limit)
           finish({
-            reason: `a replica has failed ${MAX_FAILED_STARTS} times; the last time, ${problem}`,
+            reason: `a replica has failed ${limit} times; the last time, ${problem}`,
             isSlow: false,
           })
       }),

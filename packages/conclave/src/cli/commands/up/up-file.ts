@@ -92,9 +92,11 @@ export async function upFile(
   const summary = failures.flatMap(failure => failure?.reason ?? [])
   for (const [index, { name }] of apps.entries())
     if (failures[index] !== undefined) caller?.showOutput(presence.failureOf(name))
-  if (mayGiveUp && failures.every(failure => failure?.isSlow === false) && !runs.some(run => run.works))
+  const hasFailed = failures.every(failure => failure?.isSlow === false && !failure.isFallback)
+  if (mayGiveUp && hasFailed && !runs.some(run => run.works))
     throw new ConclaveError(summary.join('; '), { code: 'NODES_DO_NOT_START' })
-  for (const sentence of summary) sayAt('error', `conclave: ${sentence}; the agent keeps trying`)
+  for (const { reason, isFallback } of failures.filter(failure => failure !== undefined))
+    sayAt('error', `conclave: ${reason}${isFallback ? '' : '; the agent keeps trying'}`)
   tellHowToLook(local, context)
   for (const sentence of runs.flatMap(({ unreachable }) => unreachable ?? [])) {
     if (caller === undefined) warn(sentence)

@@ -31,7 +31,7 @@ import { probesOf, type ProbeSlot } from './probes.ts'
 import { agentOptionsOf } from '../../input/program-values.ts'
 import { tellOfLeaders } from './tell-of-leaders.ts'
 import { NODE_WORDING, programWording, tellIfIdle, tellOfReplicas } from './tell-of-replicas.ts'
-import { untilReady } from './until-ready.ts'
+import { untilReady, type NotReady } from './until-ready.ts'
 import { connectOf, type UpOptions } from './up-options.ts'
 import { warnOfTarget } from './warn-of-target.ts'
 import { sourcesOf, watchSources } from './watch-sources.ts'
@@ -98,12 +98,12 @@ export async function upProgram(program: readonly string[], context: UpContext):
   )
   const showFailure = (): void => void (name !== undefined && caller?.showOutput(presence.failureOf(name)))
   const readiness = onStarted && untilReady(agent, starting, options.startTimeout)
-  const giveUp = (reason: string): void => {
-    sayAt('error', `conclave: ${name ?? 'the program'} has not started: ${reason}`)
+  const giveUp = ({ reason, isFallback }: NotReady): void => {
+    sayAt('error', `conclave: ${name ?? 'the program'}${isFallback ? '' : ' has not started'}: ${reason}`)
     showFailure()
     onStarted?.(false)
   }
-  void readiness?.then(outcome => outcome?.isSlow && giveUp(outcome.reason))
+  void readiness?.then(outcome => outcome?.isSlow && giveUp(outcome))
   await starting.catch((error: unknown) => {
     showFailure()
     throw error
@@ -123,7 +123,7 @@ export async function upProgram(program: readonly string[], context: UpContext):
   })
   await observer.settled
   void readiness?.then(outcome =>
-    outcome === undefined ? onStarted!(true) : outcome.isSlow || giveUp(outcome.reason),
+    outcome === undefined ? onStarted!(true) : outcome.isSlow || giveUp(outcome),
   )
   const run = (): Promise<void> => {
     if (sources !== undefined) return watchSources(agent, sources, signal)
