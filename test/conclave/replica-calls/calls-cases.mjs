@@ -8,6 +8,7 @@ import { createServer as createTcpServer } from 'node:net'
 import { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { test } from 'node:test'
+import * as zlib from 'node:zlib'
 import { connectCluster } from 'conclave'
 import { ServiceRegistry } from 'conclave/discovery'
 
@@ -335,4 +336,36 @@ void test('a 503 whose body breaks is retried', async context => {
   }
   const { shop } = await scene(context, [broken, answer(200)], { fetch: slowFetch })
   assert.equal((await shop.fetch('/')).status, 200)
+})
+
+void test('the headers of a response describe its decompressed body', async context => {
+  const compressors = {
+    gzip: zlib.gzipSync,
+    br: zlib.brotliCompressSync,
+    zstd: zlib.zstdCompressSync,
+    unknown: zlib.gzipSync,
+  }
+  const send = ({ url }, response) => {
+    const content = compressors[url.slice(1)]('plain')
+    response
+      .writeHead(200, { 'content-encoding': url.slice(1), 'content-length': content.length })
+      .end(content)
+  }
+  const { shop } = await scene(context, [send])
+  const describe = ({ headers }) => [headers.get('content-encoding'), headers.has('content-length')]
+  for (const coding of Object.keys(compressors).filter(name => compressors[name] !== undefined)) {
+    const response = await shop.fetch(`/${coding}`)
+    const copies = [response.clone(), new Response(response.clone().body, response), response]
+    const isDecoded = (await response.text()) === 'plain'
+    assert.ok(coding === 'zstd' || isDecoded === (coding !== 'unknown'))
+    for (const copy of copies) assert.deepEqual(describe(copy), isDecoded ? [null, false] : [coding, true])
+    assert.match(response.url, /^http:/)
+    assert.deepEqual(describe(await shop.fetch(`/${coding}`, { method: 'HEAD' })), [coding, true])
+  }
+})
+
+void test("a stub's compressed response keeps its headers", async context => {
+  const fetch = async () => new Response(zlib.gzipSync('plain'), { headers: { 'content-encoding': 'gzip' } })
+  const { shop } = await scene(context, [answer(200)], { fetch })
+  assert.equal((await shop.fetch('/')).headers.get('content-encoding'), 'gzip')
 })

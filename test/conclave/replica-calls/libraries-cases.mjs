@@ -6,6 +6,7 @@ import { createServer, get } from 'node:http'
 import { createRequire } from 'node:module'
 import { text } from 'node:stream/consumers'
 import { test } from 'node:test'
+import { brotliCompressSync, gzipSync } from 'node:zlib'
 import { listen, serviceAt } from './scene.mjs'
 
 const librariesOf = name => createRequire(new URL(`../../../.cache/programs/${name}/`, import.meta.url))
@@ -50,6 +51,27 @@ for (const [name, startFront] of Object.entries(FRONTS)) {
       )
     }
   })
+}
+
+for (const [name, startFront] of Object.entries(FRONTS)) {
+  for (const transport of ['fetch', 'http']) {
+    void test(`a handler of ${name} can return a compressed response of ${transport}`, async context => {
+      const server = createServer(({ url }, response) => {
+        const [coding, compress] = url === '/br' ? ['br', brotliCompressSync] : ['gzip', gzipSync]
+        const content = compress(url === '/large' ? LARGE : 'small')
+        response.setHeader('content-encoding', coding)
+        if (url === '/chunked') response.flushHeaders()
+        response.end(content)
+      })
+      let shop
+      const port = await startFront(context, path => shop.fetch(path))
+      shop = (await serviceAt(context, { port: await listen(context, server) }, transport)).shop
+      for (const path of ['/small', '/changed', '/large', '/chunked', '/br']) {
+        const response = await fetch(`http://127.0.0.1:${port}${path}`)
+        assert.deepEqual([path, await response.text()], [path, path === '/large' ? LARGE : 'small'])
+      }
+    })
+  }
 }
 
 void test("OpenTelemetry's context reaches the other replica with either instrumentation", async context => {

@@ -1,4 +1,5 @@
 import type { Cancellation } from './cancellation.ts'
+import { withDecodedHeaders } from './decoded-headers.ts'
 import type { WireWatch } from './wire-watch.ts'
 
 /** The state of one attempt that its transport shares. The cancellation also ends the response body. */
@@ -19,7 +20,7 @@ export const fetchTransport: Transport = async (url, init, { fetch, wire, cancel
   const options = wire.attachTo({ ...init, signal: cancellation.signal }, fetch !== globalThis.fetch)
   const response = await fetch(url, options)
   if (init.signal) cancellationsOfBodies.set(holderOf(response), cancellation)
-  return response
+  return withDecodedHeaders(response)
 }
 
 /** A body can outlive its response. A custom `fetch` may return any kind of body. */

@@ -3,6 +3,7 @@
 import type { ClientRequest, IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Clock, Timer } from '@conclave/core'
+import { ENCODING_HEADERS } from '../decoded-headers.ts'
 import type { Flight } from '../fetch-transport.ts'
 import type { ConnectionPool } from './connection-pool.ts'
 import { decodedBodyOf } from './content-coding.ts'
@@ -117,7 +118,12 @@ function replyOf(message: IncomingMessage, { request }: Hop, clock: Clock, fligh
   const content = codings === undefined ? message : decodedBodyOf(message, codings)
   const body = new ResponseBody(message, content, clock, flight.wire.pauseLimitMs)
   flight.cancellation.onAbort(reason => body.abort(reason))
-  return { head: { status, statusText, rawHeaders }, body, isBodiless }
+  const headers = content === message ? rawHeaders : withoutEncoding(rawHeaders)
+  return { head: { status, statusText, rawHeaders: headers }, body, isBodiless }
+}
+
+function withoutEncoding(rawHeaders: readonly string[]): string[] {
+  return rawHeaders.filter((_, at) => !ENCODING_HEADERS.includes(rawHeaders[at - (at % 2)]!.toLowerCase()))
 }
 
 function connectTimeout({ host }: URL): Error {

@@ -5,15 +5,13 @@
 import { hasSubscribers } from 'node:diagnostics_channel'
 import type { Clock } from '@conclave/core'
 import { causeOf } from '../../fetch-failure.ts'
+import { IS_NODE } from '../decoded-headers.ts'
 import { fetchTransport, type Flight, type Transport } from '../fetch-transport.ts'
 import { clientOf, ConnectionPool } from './connection-pool.ts'
 import { exchange } from './exchange.ts'
 import { lazyResponse } from './lazy-response.ts'
 import { isPlainUrl, plainRequestOf } from './plain-request.ts'
 import { nextHop, REDIRECT_STATUSES, type Hop } from './redirects.ts'
-
-/** The servers of Bun and Deno accept only their own responses, and their `fetch` is already fast. */
-const IS_NODE = process.versions['bun'] === undefined && process.versions['deno'] === undefined
 
 export class HttpTransport {
   readonly #clock: Clock
@@ -25,6 +23,7 @@ export class HttpTransport {
   }
 
   readonly send: Transport = (address, init, flight) => {
+    // The servers of Bun and Deno accept only their own responses, and their `fetch` is already fast.
     const request = IS_NODE && !isOnlyFetchTraced() ? plainRequestOf(init) : undefined
     const url = request && URL.parse(address)
     if (!request || !url || !isPlainUrl(url)) return fetchTransport(address, init, flight)
