@@ -2,6 +2,7 @@
 
 import { Help } from 'commander'
 import { fullNameOf, makeProgram } from '../../packages/conclave/dist/cli/program.js'
+import { table } from './table.mjs'
 
 const CONNECTION_FLAGS = ['--connect', '--session-timeout', '--client-config']
 
@@ -68,11 +69,6 @@ function optionsTable(options) {
     ['option', 'meaning'],
     options.map(option => [`\`${option.flags}\``, prose(help.optionDescription(option))]),
   )
-}
-
-function table(head, rows) {
-  const line = cells => `| ${cells.map(cell => cell.replaceAll('|', '\\|')).join(' | ')} |`
-  return [head, head.map(() => '---'), ...rows].map(line).join('\n')
 }
 
 /** Help is plain text, in which Markdown's characters mean themselves. */

@@ -10,7 +10,7 @@ const SURROUNDINGS = `
 import type { Queue, TaskContext, ZooKeeper } from 'conclave'
 declare global {
   const zk: ZooKeeper
-  const cluster: import('conclave/cluster').ClusterWithTopics
+  const cluster: import('conclave/cluster').ClusterClient
   const server: import('node:http').Server
   const queue: Queue
   const { ${STEP_FUNCTIONS.join(', ')} }: TaskContext

@@ -59,7 +59,8 @@ export interface ConnectOptions {
   readonly closeOnSignal?: boolean | (() => unknown) | undefined
   /**
    * Keeps an outage of the servers from filling the stable port of `up --listen`. Once this replica has half of `--max-pending`,
-   * the adds, locks and other calls of open HTTP requests reject with `ConnectionLossError` instead of waiting. Default `false`.
+   * the adds, locks and other calls of open HTTP requests reject with `ConnectionLossError` instead of waiting.
+   * Default `false`, and `true` with `defaults`.
    */
   readonly shedLoad?: boolean | undefined
   /** A prefix for every path, after the chroot of the connect string. Default none. */

@@ -20,7 +20,12 @@ export {
   type StablePortOptions,
 } from '@conclave/supervisor'
 export * from './agent/agent.ts'
-export type { AgentOptions, AgentSettings, CommandAgentOptions } from './agent/agent-options.ts'
+export {
+  type AgentOptions,
+  type AgentSettings,
+  checkAgentOptions,
+  type CommandAgentOptions,
+} from './agent/agent-options.ts'
 export type { ClusterRestartOptions } from './operations/fleet/restart-fleet.ts'
 export type { AgentRestartOptions } from './operations/fleet/restart-request.ts'
 export type { BakeInfo, RunningRelease } from './operations/fleet/releases.ts'
@@ -47,7 +52,7 @@ export {
   type QueueDefinition,
   type QueueMessages,
 } from './queues/client/queue-definition.ts'
-export type { ClusterConnection, ClusterWithTopics } from './connect/cluster-connection.ts'
+export type { ClusterClient, ClusterConnection, ClusterWithTopics } from './connect/cluster-connection.ts'
 export type { Cluster, SubmitOptions } from './connect/cluster.ts'
 export { connectCluster, type ConnectClusterOptions } from './node/connect-cluster.ts'
 export type { SingleCopies } from './storage/values/single-copies.ts'

@@ -1,6 +1,6 @@
 // The compiler checks this file. Nothing runs it.
 
-import type { ClusterConnection, ClusterNode, ClusterWithTopics } from '@conclave/cluster'
+import type { ClusterClient, ClusterConnection, ClusterNode, ClusterWithTopics } from '@conclave/cluster'
 import type { OwnedShard, Service, ShardedService, Shards, StreamingService } from '@conclave/discovery'
 import { expectTypeOf } from 'vitest'
 import { z } from 'zod'
@@ -60,6 +60,7 @@ void rooms.fetchOwner(42, '/')
 declare const node: ClusterNode
 declare const withTopics: ClusterWithTopics
 export const withoutTopics: ClusterNode = { ...node, cluster: cluster as Omit<ClusterWithTopics, 'topic'> }
+export const whole: ClusterClient = withTopics
 const prices = withTopics.topic('prices', { schema: z.string().transform(Number) })
 void prices.subscribe(price => expectTypeOf(price).toEqualTypeOf<number>(), { onMissed() {} })
 // @ts-expect-error -- a publisher passes the schema's input

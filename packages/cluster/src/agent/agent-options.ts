@@ -129,7 +129,7 @@ const OPTIONS: OptionNames<AgentOptions & CommandAgentOptions> = {
   waitForRestart: true,
 }
 
-/** Throws `UsageError`. */
+/** Throws `UsageError`. @internal */
 export function checkAgentOptions(options: Partial<AgentOptions & CommandAgentOptions>): void {
   checkOptions('startAgent', options, OPTIONS)
   const { command, program, args, execArgv, health, ports, healing, name, maxMemoryBytes, listen } = options

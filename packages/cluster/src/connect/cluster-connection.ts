@@ -68,7 +68,7 @@ export interface ClusterConnection<Tasks = AnyTaskModule> extends Cluster<Tasks>
   ): Service | NoInfer<Result>
 }
 
-/** What `connectCluster` returns. It is a separate type, so that a stub of `ClusterConnection` needs no `topic`. */
+/** A `ClusterConnection` with topics. It is a separate type, so that a stub of `ClusterConnection` needs no `topic`. */
 export interface ClusterWithTopics<Tasks = AnyTaskModule> extends ClusterConnection<Tasks> {
   /**
    * The topic at `/topics/NAME`, which broadcasts messages to all subscribers.
@@ -80,3 +80,12 @@ export interface ClusterWithTopics<Tasks = AnyTaskModule> extends ClusterConnect
     options?: TopicOptions<Message, Input>,
   ): Topic<Message, Input>
 }
+
+/**
+ * The whole connection to a cluster: what `connectCluster` returns, and the `cluster` of a node or a test cluster. New programs
+ * should use this type. **Do not implement it**, because any release may add members. A function that takes a stub can ask for a
+ * part, such as `Pick<ClusterClient, 'lock'>`.
+ *
+ * @sealed
+ */
+export interface ClusterClient<Tasks = AnyTaskModule> extends ClusterWithTopics<Tasks> {}

@@ -1,7 +1,7 @@
 import { isHubUrl } from '@conclave/client'
 import { checkOptions, isRecord, reportToAgent, UsageError } from '@conclave/core'
 import { BaseCluster } from '../connect/base-cluster.ts'
-import type { ClusterWithTopics } from '../connect/cluster-connection.ts'
+import type { ClusterClient } from '../connect/cluster-connection.ts'
 import {
   checkShutdownOptions,
   SHUTDOWN_OPTIONS,
@@ -34,7 +34,7 @@ export interface ConnectClusterOptions extends ClusterOptions, ShutdownOptions {
 /** Connects to a cluster. The process becomes a node only with `lead`, or its first `queue.work`. Nothing is written until it is needed. */
 export async function connectCluster<Tasks = AnyTaskModule>(
   options: ConnectClusterOptions,
-): Promise<ClusterWithTopics<Tasks>> {
+): Promise<ClusterClient<Tasks>> {
   const resolved = resolveConnection(options, ['lead', 'establishTimeoutMs', ...SHUTDOWN_OPTIONS])
   const { lead, drainTimeoutMs } = options
   if (isRecord(lead)) checkOptions('lead', lead, { host: true, advertisedHost: true, port: true })
@@ -57,7 +57,7 @@ export async function connectCluster<Tasks = AnyTaskModule>(
 async function open<Tasks>(
   resolved: ResolvedConnection,
   { lead, establishTimeoutMs }: ConnectClusterOptions,
-): Promise<BaseCluster<Tasks> & ClusterWithTopics<Tasks>> {
+): Promise<BaseCluster<Tasks> & ClusterClient<Tasks>> {
   if (isHubUrl(resolved.connect)) {
     const hub = await HubConnection.open(resolved, establishTimeoutMs)
     return new HubCluster<Tasks>(hub, new HandlerWorkers(resolved, node => loadAndStartNode(node, hub)), () =>

@@ -1,5 +1,5 @@
 import { abortAfter, type Endpoint } from '@conclave/core'
-import type { ClusterWithTopics } from '../connect/cluster-connection.ts'
+import type { ClusterClient } from '../connect/cluster-connection.ts'
 import { HubCluster } from '../hub/application/hub-cluster.ts'
 import { HubConnection } from '../hub/application/hub-connection.ts'
 import { hubChildJobs } from '../hub/application/hub-job.ts'
@@ -27,7 +27,7 @@ const UNREGISTER_MS = 1_000
 export function startHubNode<Tasks>(
   resolved: ResolvedJoin,
   shared?: HubConnection,
-): Promise<ClusterNode<Tasks, ClusterWithTopics<Tasks>> & PoolNode> {
+): Promise<ClusterNode<Tasks, ClusterClient<Tasks>> & PoolNode> {
   return startMember<Tasks, HubMembership<Tasks>>(resolved, home => new HubMembership(home, shared))
 }
 
@@ -35,7 +35,7 @@ export function startHubNode<Tasks>(
 class HubMembership<Tasks> implements Membership<Tasks> {
   readonly role = 'worker'
   readonly watchdog: Watchdog | undefined
-  cluster: ClusterWithTopics<Tasks> | undefined
+  cluster: ClusterClient<Tasks> | undefined
   readonly #home: MemberHome
   readonly #isShared: boolean
   readonly #lease: WorkerLease

@@ -3,7 +3,7 @@ import { warnOfUnused } from '../connect/unused-options.ts'
 import type { HubConnection } from '../hub/application/hub-connection.ts'
 import type { HubService, HubServiceOptions } from '../hub/service/hub-service.ts'
 import type { AnyTaskModule } from '../base/tasks/task.ts'
-import type { ClusterWithTopics } from '../connect/cluster-connection.ts'
+import type { ClusterClient } from '../connect/cluster-connection.ts'
 import type { ClusterNode } from './worker/cluster-node.ts'
 import type { PoolNode } from './handlers/handler-node.ts'
 import { resolveJoin, type JoinOptions, type ResolvedJoin } from './worker/options.ts'
@@ -15,7 +15,7 @@ import { resolveJoin, type JoinOptions, type ResolvedJoin } from './worker/optio
  */
 export async function joinCluster<Tasks = AnyTaskModule>(
   options: JoinOptions,
-): Promise<ClusterNode<Tasks, ClusterWithTopics<Tasks>>> {
+): Promise<ClusterNode<Tasks, ClusterClient<Tasks>>> {
   const resolved = resolveJoin(options)
   warnOfUnused(options, resolved)
   return loadAndStartNode<Tasks>(resolved)
@@ -25,7 +25,7 @@ export async function joinCluster<Tasks = AnyTaskModule>(
 export async function loadAndStartNode<Tasks>(
   resolved: ResolvedJoin,
   hub?: HubConnection,
-): Promise<ClusterNode<Tasks, ClusterWithTopics<Tasks>> & PoolNode> {
+): Promise<ClusterNode<Tasks, ClusterClient<Tasks>> & PoolNode> {
   if (isHubUrl(resolved.connect)) return (await import('./hub-membership.ts')).startHubNode(resolved, hub)
   const { startNode } = await import('./node.ts')
   return startNode<Tasks>(resolved)

@@ -19,7 +19,7 @@ import {
 import type { ServiceDescription } from '@conclave/discovery'
 import { limited } from '@conclave/recipes'
 import { agentChannel, tellAgent } from '../agent/agent-channel.ts'
-import type { ClusterWithTopics } from '../connect/cluster-connection.ts'
+import type { ClusterClient } from '../connect/cluster-connection.ts'
 import { WORKERS_SERVICE } from '../base/znodes/layout.ts'
 import type { ClusterNode, RoleChange } from './worker/cluster-node.ts'
 import { partitionerOf } from '../partitions/node-partitions.ts'
@@ -57,7 +57,7 @@ export async function startMember<Tasks, Kind extends Membership<Tasks>>(
 
 /** The life of a node, from its start to its drain. Its `Membership` connects it with the cluster. */
 export class MemberNode<Tasks, Kind extends Membership<Tasks>>
-  implements ClusterNode<Tasks, ClusterWithTopics<Tasks>>, PoolNode
+  implements ClusterNode<Tasks, ClusterClient<Tasks>>, PoolNode
 {
   readonly membership: Kind
   published: Promise<void> = Promise.resolve()
@@ -154,7 +154,7 @@ export class MemberNode<Tasks, Kind extends Membership<Tasks>>
     return this.#zk!
   }
 
-  get cluster(): ClusterWithTopics<Tasks> {
+  get cluster(): ClusterClient<Tasks> {
     return this.membership.cluster!
   }
 

@@ -1,7 +1,7 @@
 import type { ZooKeeper } from '@conclave/client'
 import type { Endpoint, Logger } from '@conclave/core'
 import type { ServiceDescription } from '@conclave/discovery'
-import type { ClusterWithTopics } from '../connect/cluster-connection.ts'
+import type { ClusterClient } from '../connect/cluster-connection.ts'
 import type { NodeRole, RoleReport } from '../base/members/node-report.ts'
 import type { RegisteredWorker } from '../base/members/presence.ts'
 import type { PartitionTokens } from '../partitions/partition-tokens.ts'
@@ -37,7 +37,7 @@ export type WorkerPorts = Pick<
 
 /** How a node belongs to its cluster: as a peer on the servers, or through a hub. The node calls the methods in this order. */
 export interface Membership<Tasks> {
-  readonly cluster: ClusterWithTopics<Tasks> | undefined
+  readonly cluster: ClusterClient<Tasks> | undefined
   readonly role: NodeRole
   readonly isConnected: boolean
   /** A node without a port has the port 0. */

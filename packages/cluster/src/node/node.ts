@@ -14,7 +14,7 @@ import { Candidates } from '../base/members/candidates.ts'
 import { shareSession } from '../base/members/member-process.ts'
 import { checkRuntime } from '../base/link/runtime.ts'
 import { Campaign, type CampaignParts } from './leader/campaign.ts'
-import type { ClusterWithTopics } from '../connect/cluster-connection.ts'
+import type { ClusterClient } from '../connect/cluster-connection.ts'
 import type { ClusterNode } from './worker/cluster-node.ts'
 import { StoreGuard } from '../storage/store/store-guard.ts'
 import type { NodeRole } from '../base/members/node-report.ts'
@@ -35,7 +35,7 @@ import { refuseTwin } from './refuse-twin.ts'
 
 export async function startNode<Tasks>(
   resolved: ResolvedJoin,
-): Promise<ClusterNode<Tasks, ClusterWithTopics<Tasks>> & PoolNode> {
+): Promise<ClusterNode<Tasks, ClusterClient<Tasks>> & PoolNode> {
   checkRuntime()
   return startMember<Tasks, PeerMembership<Tasks>>(resolved, home => new PeerMembership(home))
 }

@@ -12,6 +12,7 @@ import {
 import { defaultDataFolder, defaultStoreOf, EmbeddedEngine } from '@conclave/launcher'
 import { builtModule } from '../built-module.ts'
 import { cron as parseCron } from './cron.ts'
+import { applyDefaults, passDefaultsOn, type DefaultsOptions } from './defaults/apply-defaults.ts'
 import { existingTaskModule, threadImportsFor } from './modules/thread-imports.ts'
 import { openS3 } from '../s3/open-s3.ts'
 import { checkedConnect, connectionOfEnvironment } from './settings.ts'
@@ -83,8 +84,15 @@ export type ZooKeeper = client.ZooKeeper
  * @class
  */
 export const ZooKeeper: DefaultConnect & typeof client.ZooKeeper = Object.assign(aliasOf(client.ZooKeeper), {
-  connect: async (target?: ConnectTarget, options: WithAnyLogger<ConnectOptions> = {}) =>
-    client.ZooKeeper.connect(resolveTarget(target), withEnvironment(target, withLogger(options))),
+  async connect(target?: ConnectTarget, given: WithAnyLogger<ConnectOptions> & DefaultsOptions = {}) {
+    const { options, version } = applyDefaults('ZooKeeper.connect', given)
+    const zk = await client.ZooKeeper.connect(
+      resolveTarget(target),
+      withEnvironment(target, withLogger(options)),
+    )
+    passDefaultsOn(zk, version)
+    return zk
+  },
 })
 
 /** Returns a class with the same instances, whose static members can differ. A subclass would have other instances. */
@@ -108,7 +116,10 @@ interface DefaultConnect {
    * await using zk = await ZooKeeper.connect('zk1:2181,zk2:2181,zk3:2181')
    * await zk.create('/greeting', 'hello')
    */
-  connect(target?: ConnectTarget, options?: WithAnyLogger<ConnectOptions>): Promise<ZooKeeper>
+  connect(
+    target?: ConnectTarget,
+    options?: WithAnyLogger<ConnectOptions> & DefaultsOptions,
+  ): Promise<ZooKeeper>
   [Symbol.hasInstance](value: unknown): value is ZooKeeper
 }
 
@@ -118,44 +129,50 @@ interface DefaultConnect {
  * `TaskModuleError`, and the client's errors if no server can be reached.
  *
  * @example
- * const node = await joinCluster({ tasks: new URL('./tasks.js', import.meta.url), closeOnSignal: true })
+ * const node = await joinCluster({ defaults: '0.10', tasks: new URL('./tasks.js', import.meta.url), closeOnSignal: true })
  */
 export async function joinCluster<Tasks = cluster.AnyTaskModule>(
-  options: WithAnyLogger<WithDefaultConnect<cluster.JoinOptions>>,
-): Promise<cluster.ClusterNode<Tasks, cluster.ClusterWithTopics<Tasks>>> {
+  options: WithAnyLogger<WithDefaultConnect<cluster.JoinOptions>> & DefaultsOptions,
+): Promise<cluster.ClusterNode<Tasks, cluster.ClusterClient<Tasks>>> {
   refuseConnectString('joinCluster', options)
+  const { options: settings, version } = applyDefaults('joinCluster', options)
   const tasks = [options.tasks ?? []].flat().map(existingTaskModule)
   const loaders = threadImportsFor(tasks)
   const connect = resolveTarget(options.connect)
-  return cluster.joinCluster<Tasks>({
+  const node = await cluster.joinCluster<Tasks>({
     cron,
     ...storeOptionsOf(connect),
-    ...withEnvironment(options.connect, withLogger(options)),
+    ...withEnvironment(options.connect, withLogger(settings)),
     tasks,
     connect,
     threadImports: [...loaders, ...(options.threadImports ?? [])],
   })
+  passDefaultsOn(node.cluster.zk, version)
+  return node
 }
 
 /**
  * Connects to a cluster without becoming a node of it. `connect` may be `embedded:DIR`, and defaults to `CONCLAVE_CONNECT`,
- * or else to the project's embedded server.
+ * or else to the project's embedded server. New programs should pass `defaults`: see `DefaultsOptions`.
  *
  * @example
- * await using cluster = await connectCluster({ connect: 'zk1:2181,zk2:2181,zk3:2181', cluster: 'shop' })
+ * await using cluster = await connectCluster({ defaults: '0.10', connect: 'zk1:2181,zk2:2181,zk3:2181', cluster: 'shop' })
  * await cluster.queue('mails').add('welcome', 'ada@example.com')
  */
 export async function connectCluster<Tasks = cluster.AnyTaskModule>(
-  options: WithAnyLogger<WithDefaultConnect<cluster.ConnectClusterOptions>> = {},
-): Promise<cluster.ClusterWithTopics<Tasks>> {
+  options: WithAnyLogger<WithDefaultConnect<cluster.ConnectClusterOptions>> & DefaultsOptions = {},
+): Promise<cluster.ClusterClient<Tasks>> {
   refuseConnectString('connectCluster', options)
+  const { options: settings, version } = applyDefaults('connectCluster', options)
   const connect = resolveTarget(options.connect)
-  return cluster.connectCluster<Tasks>({
+  const connection = await cluster.connectCluster<Tasks>({
     cron,
     ...storeOptionsOf(connect),
-    ...withEnvironment(options.connect, withLogger(options)),
+    ...withEnvironment(options.connect, withLogger(settings)),
     connect,
   })
+  passDefaultsOn(connection.zk, version)
+  return connection
 }
 
 /**
@@ -164,21 +181,24 @@ export async function connectCluster<Tasks = cluster.AnyTaskModule>(
  * embedded server.
  *
  * @example
- * const agent = await startAgent({ connect: 'zk1:2181', nodes: 3, command: ['node', 'app.js'] })
+ * const agent = await startAgent({ defaults: '0.10', connect: 'zk1:2181', nodes: 3, command: ['node', 'app.js'] })
  */
 export async function startAgent(
   options:
     | WithAnyLogger<WithDefaultConnect<cluster.AgentOptions>>
-    | WithAnyLogger<WithDefaultConnect<cluster.CommandAgentOptions>>,
+    | WithAnyLogger<WithDefaultConnect<cluster.CommandAgentOptions>>
+    | (WithAnyLogger<WithDefaultConnect<cluster.AgentOptions>> & DefaultsOptions)
+    | (WithAnyLogger<WithDefaultConnect<cluster.CommandAgentOptions>> & DefaultsOptions),
 ): Promise<cluster.Agent> {
   refuseConnectString('startAgent', options)
+  const settings = applyDefaults('startAgent', options, cluster.checkAgentOptions).options as typeof options
   const connect = resolveTarget(options.connect)
   const env = {
     ...(connect instanceof EmbeddedEngine && { CONCLAVE_CONNECT: SCHEME + connect.folder }),
     ...options.env,
   }
   return cluster.startAgent({
-    ...withEnvironment(options.connect, options),
+    ...withEnvironment(options.connect, settings),
     logger: withLogger(options).logger,
     connect,
     env,

@@ -25,6 +25,7 @@ export {
   checkBackup,
   type CloseWorkerOptions,
   type Cluster,
+  type ClusterClient,
   type ClusterConnection,
   type ClusterWithTopics,
   clusterNames,
@@ -231,6 +232,7 @@ export {
   type WorkOptions,
 } from '@conclave/cluster'
 export { connectCluster, joinCluster, startAgent } from '../api/connect.ts'
+export type { DefaultsOptions } from '../api/defaults/apply-defaults.ts'
 export { cron, type CronOptions } from '../api/cron.ts'
 export {
   type LocalCluster,

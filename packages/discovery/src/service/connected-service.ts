@@ -1,5 +1,5 @@
 import type { Server } from 'node:net'
-import { checkDuration, outsideRequests, sheddable, type ZooKeeper } from '@conclave/client'
+import { checkDuration, outsideRequests, sheddable, withDefaults, type ZooKeeper } from '@conclave/client'
 import {
   checkOptions,
   ClosedError,
@@ -107,8 +107,9 @@ export class ConnectedService implements StreamingService {
   #loading: Promise<RequestContext> | undefined
   #loaded: RequestContext | undefined
 
-  constructor(zk: ZooKeeper, path: string, options: ServiceOptions = {}) {
-    checkOptions('service', options, OPTIONS)
+  constructor(zk: ZooKeeper, path: string, given: ServiceOptions = {}) {
+    checkOptions('service', given, OPTIONS)
+    const options = withDefaults(zk, 'service', given)
     const {
       format,
       prefetch = false,
@@ -256,11 +257,12 @@ export class ConnectedService implements StreamingService {
 
   async lead(
     work: (leadership: Leadership) => unknown = () => {},
-    options: ServiceLeadOptions = {},
+    given: ServiceLeadOptions = {},
   ): Promise<void> {
     if (typeof work !== 'function')
       throw new UsageError('lead takes a function first: write lead(undefined, options) to pass only options')
-    checkOptions('lead', options, { signal: true, drainTimeoutMs: true, preferReady: true })
+    checkOptions('lead', given, { signal: true, drainTimeoutMs: true, preferReady: true })
+    const options = withDefaults(this.#zk, 'lead', given)
     if (options.preferReady !== undefined && typeof options.preferReady !== 'boolean')
       throw new UsageError('preferReady must be true or false')
     checkDuration('drainTimeoutMs', options.drainTimeoutMs)

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import type { ZooKeeper } from '@conclave/client'
+import { withDefaults, type ZooKeeper } from '@conclave/client'
 import { UsageError } from '@conclave/core'
 import { recipePath } from '@conclave/recipes'
 import type { StreamingService } from '../shards/shards.ts'
@@ -23,11 +23,12 @@ export class ServiceTable {
     const path = recipePath('service', name)
     if (name.indexOf('/') > 0)
       throw new UsageError(`'${name}' is not a valid service name: only an absolute path may contain a slash`)
+    const settings = withDefaults(this.#zk, 'service', { ...options })
     let entry = this.#entries.get(path)
     if (entry === undefined) {
-      entry = { service: new ConnectedService(this.#zk, path, options), options: { ...options } }
+      entry = { service: new ConnectedService(this.#zk, path, options), options: settings }
       this.#entries.set(path, entry)
-    } else if (options !== undefined && !isDeepStrictEqual({ ...options }, entry.options)) {
+    } else if (options !== undefined && !isDeepStrictEqual(settings, entry.options)) {
       throw new UsageError(
         `the service '${name}' already has other options: pass them only in the first call`,
       )

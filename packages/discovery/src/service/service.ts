@@ -12,16 +12,19 @@ import type { ServiceRegistryOptions } from '../service-registry.ts'
 
 /** The options of `cluster.service`: those of its provider and of its registry. */
 export interface ServiceOptions extends ServiceProviderOptions, ServiceRegistryOptions {
-  /** Loads the instances at once, so that even the first `fetch` or `fetchAll` works during an outage of the servers. Default `false`. */
+  /**
+   * Loads the instances at once, so that even the first `fetch` or `fetchAll` works during an outage of the servers.
+   * Default `false`, and `true` with `defaults`.
+   */
   readonly prefetch?: boolean | undefined
   /**
    * Whether `fetch` turns to another instance if this replica's machine is known not to reach the first, and `fetchAll`
-   * waits only 1.5 s for a connection to such an instance. Default `false`.
+   * waits only 1.5 s for a connection to such an instance. Default `false`, and `true` with `defaults`.
    */
   readonly preferReachable?: boolean | undefined
   /**
    * `'http'` sends calls with `node:http`, which needs much less CPU time. It bypasses the global `fetch`, with its stubs,
-   * dispatcher and proxy. A call with an option that only `fetch` supports still uses `fetch`. Default `'fetch'`.
+   * dispatcher and proxy. A call with an option that only `fetch` supports still uses `fetch`. Default `'fetch'`, and `'http'` with `defaults`.
    */
   readonly transport?: 'fetch' | 'http' | undefined
 }
@@ -49,7 +52,7 @@ export interface ServiceLeadOptions {
   /**
    * Whether this replica leads only while it is ready, or no other candidate is. It is unready while the health check of
    * `register` or the `--check` of its agent fails. A leader then hands over after one check interval. It also hands over
-   * if replicas on two other machines cannot connect to it, but reach a ready candidate. Default `false`.
+   * if replicas on two other machines cannot connect to it, but reach a ready candidate. Default `false`, and `true` with `defaults`.
    */
   readonly preferReady?: boolean | undefined
 }

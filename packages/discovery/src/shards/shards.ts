@@ -74,7 +74,7 @@ export interface ShardServeOptions {
   readonly drainTimeoutMs?: number | undefined
   /**
    * Whether this replica gives up its shards while replicas on two other machines cannot connect to it, but reach another ready
-   * replica. Default `false`.
+   * replica. Default `false`, and `true` with `defaults`.
    */
   readonly preferReachable?: boolean | undefined
 }

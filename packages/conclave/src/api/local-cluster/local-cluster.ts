@@ -15,6 +15,7 @@ import {
 import { checkServerFolder, EmbeddedEngine } from '@conclave/launcher'
 import { readClientConfig } from '../client-config.ts'
 import { resolveTarget } from '../connect.ts'
+import { applyDefaults, type DefaultsOptions } from '../defaults/apply-defaults.ts'
 import { builtModule } from '../../built-module.ts'
 import { checkOfCopy } from '../parse-check.ts'
 import { startUntilUp } from './start-until-up.ts'
@@ -157,9 +158,12 @@ const OPTIONS: OptionNames<LocalClusterOptions> = {
  * await using local = await startLocalCluster({ tasks: new URL('./tasks.js', import.meta.url), nodes: 4 })
  * await using cluster = await connectCluster({ connect: local.connect })
  */
-export async function startLocalCluster(options: LocalClusterOptions): Promise<LocalCluster> {
-  checkOptions('startLocalCluster', options, OPTIONS)
-  return startLocalAgent(options)
+export async function startLocalCluster(
+  options: LocalClusterOptions | (LocalClusterOptions & DefaultsOptions),
+): Promise<LocalCluster> {
+  const settings = applyDefaults('startLocalCluster', options).options
+  checkOptions('startLocalCluster', settings, OPTIONS)
+  return startLocalAgent(settings)
 }
 
 /** See `startLocalCluster`. */

@@ -3,13 +3,14 @@ import {
   type AnyTaskModule,
   type ClusterConnection,
   type ClusterNode,
-  type ClusterWithTopics,
+  type ClusterClient,
   type JoinOptions,
 } from '@conclave/cluster'
 import { realClock, UsageError } from '@conclave/core'
 import type { WaitOptions } from '@conclave/recipes'
 import { inMemoryServer, type InMemoryServer } from '@conclave/testing'
 import { connectCluster, joinCluster } from '../connect.ts'
+import { applyDefaults, type DefaultsOptions } from '../defaults/apply-defaults.ts'
 import { TimeSkipper } from './time-skipper.ts'
 
 const DEFAULT_SLOTS = 10
@@ -62,15 +63,16 @@ export interface TestCluster<
  * the cluster. Throws `UsageError` and `TaskModuleError`.
  *
  * @example
- * await using local = await testCluster({ tasks: new URL('./tasks.js', import.meta.url) })
+ * await using local = await testCluster({ defaults: '0.10', tasks: new URL('./tasks.js', import.meta.url) })
  * const task = await local.cluster.queue('mails').add('remind', 'ada@example.com', { delayMs: 86_400_000 })
  * await local.skipAll()
  * console.log(await task.result())
  */
 export async function testCluster<Tasks = AnyTaskModule>(
-  options: TestClusterOptions = {},
-): Promise<TestCluster<Tasks, ClusterWithTopics<Tasks>>> {
-  const { workers = 1, ...given } = options
+  options: TestClusterOptions & DefaultsOptions = {},
+): Promise<TestCluster<Tasks, ClusterClient<Tasks>>> {
+  const { options: settings, version } = applyDefaults('testCluster', options)
+  const { workers = 1, ...given } = settings
   if (!Number.isInteger(workers) || workers < 1)
     throw new UsageError(`workers is ${workers}; it must be a whole number from 1`)
   const reserved = RESERVED.find(name => name in given)
@@ -80,8 +82,8 @@ export async function testCluster<Tasks = AnyTaskModule>(
   const clock = new SkippingClock({ ...realClock, wallMs: () => realClock.wallMs() + fakedMs })
   const server = await inMemoryServer({ maxSessionTimeoutMs: SESSION_TIMEOUT_MS })
   const skipper = new TimeSkipper(clock)
-  const nodes: ClusterNode<Tasks, ClusterWithTopics<Tasks>>[] = []
-  let cluster: ClusterWithTopics<Tasks> | undefined
+  const nodes: ClusterNode<Tasks, ClusterClient<Tasks>>[] = []
+  let cluster: ClusterClient<Tasks> | undefined
   const stop = async (): Promise<void> => {
     skipper.close()
     await cluster?.close({ timeoutMs: options.drainTimeoutMs ?? 0 })
@@ -89,9 +91,10 @@ export async function testCluster<Tasks = AnyTaskModule>(
     await server.close()
   }
   try {
-    const { cluster: name, auth, sasl, tls, store, valueStore, logger, signal } = given
+    const { cluster: name, auth, sasl, tls, store, valueStore, logger, signal, shedLoad } = given
     const shared = {
-      ...{ cluster: name, auth, sasl, tls, store, valueStore, logger, signal },
+      ...{ cluster: name, auth, sasl, tls, store, valueStore, logger, signal, shedLoad },
+      defaults: version,
       ...(given.cron && { cron: given.cron }),
       connect: server.connectString,
       sessionTimeoutMs: given.sessionTimeoutMs ?? SESSION_TIMEOUT_MS,

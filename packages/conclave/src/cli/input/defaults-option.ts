@@ -1,7 +1,6 @@
 // The flag `--defaults` of `up`. `default-flags.ts` has its table.
 
 import { parseArgs } from 'node:util'
-import { userDataFolder } from '@conclave/core'
 import { Option } from 'commander'
 import { checkedDefaultsVersion, DEFAULTS_VERSIONS } from '../../api/defaults/versions.ts'
 import { defaultValuesOf } from './default-flags.ts'
@@ -11,16 +10,6 @@ export function defaultsOption(): Option {
     '--defaults <version>',
     `use the recommended settings of this version, such as ${DEFAULTS_VERSIONS.at(-1)}; other flags override them`,
   ).argParser(text => checkedDefaultsVersion(text, '--defaults'))
-}
-
-/** Containers often run as a user without a home folder. */
-export function canSavePlan(): boolean {
-  try {
-    userDataFolder()
-    return true
-  } catch {
-    return false
-  }
 }
 
 /** Whether these flags of `up` give a program `--rollback`. The start needs to know that before the flags are parsed. */

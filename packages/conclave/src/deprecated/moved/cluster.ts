@@ -116,6 +116,8 @@ export const LinkError: typeof cluster.LinkError = cluster.LinkError
 /** @deprecated Import it from `conclave/cluster`. */
 export type LinkError = cluster.LinkError
 /** @deprecated Import it from `conclave/cluster`. */
+export type ListSchedulesOptions = cluster.ListSchedulesOptions
+/** @deprecated Import it from `conclave/cluster`. */
 export type ListTasksOptions = cluster.ListTasksOptions
 /** @deprecated Import it from `conclave/cluster`. */
 export type MapInputs<Input> = cluster.MapInputs<Input>
