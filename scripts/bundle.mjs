@@ -128,6 +128,10 @@ const PAGE = {
   logLevel: 'warning',
 }
 
+/** Node.js 20 and 22 define these symbols only in their main context, so a sandbox such as Vitest's `vmThreads` lacks them. */
+const DISPOSE_SYMBOLS =
+  "Symbol.dispose ??= Symbol.for('nodejs.dispose'); Symbol.asyncDispose ??= Symbol.for('nodejs.asyncDispose');"
+
 /** Builds `dist/bundle.js` of a package, which imports the other packages. */
 function libraryBuild(name) {
   const dist = join(packages, name, 'dist')
@@ -140,6 +144,7 @@ function libraryBuild(name) {
     packages: 'external',
     sourcemap: true,
     sourcesContent: false,
+    banner: { js: DISPOSE_SYMBOLS },
     plugins: [originalUrls(dist)],
   }
 }
@@ -166,6 +171,8 @@ function threadBuilds() {
         'bundle-watchdog-thread': join(dist, 'node', 'handlers', 'watchdog', 'watchdog-thread.js'),
       },
       splitting: false,
+      // A banner would displace 'use strict', and a thread is no sandbox.
+      banner: {},
       // `require` loads TLS only at that block, which saves an idle worker 3 MB.
       format: 'cjs',
       outExtension: { '.js': '.cjs' },

@@ -198,6 +198,19 @@ test('install - Jest loads the package with its default settings, and its mocks 
   expect(JSON.parse(report!)).toMatchObject({ numPassedTests: 2, numFailedTests: 0 })
 })
 
+test('install - services work in Jest with ES modules', async () => {
+  project.write({
+    'jest-esm/package.json': '{ "type": "module" }',
+    'jest-esm/shop.test.js': readFileSync(
+      join(root, 'test/conclave/replica-calls/sandbox-suite.mjs'),
+      'utf8',
+    ),
+  })
+  const jest = [process.execPath, '--experimental-vm-modules', '../node_modules/jest/bin/jest.js']
+  const [report] = await project.run([...jest, '--json'], 'jest-esm')
+  expect(JSON.parse(report!)).toMatchObject({ numPassedTests: 3, numFailedTests: 0 })
+})
+
 test('install - the library for S3 loads only with such a store', { tags: ['seaweedfs'] }, async () => {
   await using s3 = await S3Server.start()
   await using server = await EmbeddedServerProcess.start()

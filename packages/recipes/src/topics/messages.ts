@@ -38,5 +38,6 @@ export function parseMessage(topic: string, schema: StandardSchemaV1, json: unkn
     )
   }
   const result = schema['~standard'].validate(json)
-  return result instanceof Promise ? result.then(outputOf) : outputOf(result)
+  // Under Jest, the promise of a schema belongs to another realm.
+  return 'then' in result ? Promise.resolve(result).then(outputOf) : outputOf(result)
 }

@@ -177,7 +177,8 @@ function textOf(value: object): string {
   return inspect(value, { depth: isData ? 0 : -1, customInspect: isData, breakLength: Infinity })
 }
 
-function isError(value: unknown): value is Error {
+/** Also recognises the errors of another realm, such as Jest's sandbox. */
+export function isError(value: unknown): value is Error {
   return value instanceof Error || types.isNativeError(value)
 }
 

@@ -2,6 +2,7 @@ import type { Deferred } from '@conclave/core'
 import type { Ending } from '../../base/tasks/outcome.ts'
 import type { StepFunctions } from '../../base/tasks/step-functions.ts'
 import { interruptionOf } from '../../base/tasks/task-abort.ts'
+import { isError } from '../../base/tasks/task-error.ts'
 import type { TaskContext } from '../../base/tasks/task.ts'
 import { UnrecoverableError } from '../../base/tasks/unrecoverable-error.ts'
 import type { RunningAttempt } from '../../run/thread/attempt.ts'
@@ -54,7 +55,7 @@ export function runBatch(run: BatchFunction, members: readonly Member[], yieldTu
   }
   const settle = (member: Member, result: unknown): Promise<void> =>
     Promise.resolve(result).then(
-      item => (item instanceof Error ? fail(member, item) : member.result.resolve(item)),
+      item => (isError(item) ? fail(member, item) : member.result.resolve(item)),
       (error: unknown) => fail(member, error),
     )
   const batch = members.flatMap(({ attempt }) => attempt ?? [])
@@ -89,7 +90,7 @@ function withoutSteps({ context }: Member): Batch['tasks'][number] {
 
 /** Anything but a list or an error counts as no result, so a batch can return the promise of a database call. */
 function listOf(results: unknown, count: number): readonly unknown[] {
-  if (results instanceof Error) throw results
+  if (isError(results)) throw results
   if (!Array.isArray(results)) return []
   if (results.length === count) return results
   // The tasks fail for good. The work is done, and another attempt would repeat it.

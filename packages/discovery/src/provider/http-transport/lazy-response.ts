@@ -125,8 +125,7 @@ class LazyResponse {
 function inheritFromResponse(): typeof Response {
   let Native = Response
   // Hono's server replaces the global with a subclass, whose members rely on its own constructor.
-  while (Object.getPrototypeOf(Native) !== Function.prototype)
-    Native = Object.getPrototypeOf(Native) as typeof Response
+  while (isSubclass(Native)) Native = Object.getPrototypeOf(Native) as typeof Response
   const own = LazyResponse.prototype
   for (const [name, { get, value }] of Object.entries(Object.getOwnPropertyDescriptors(Native.prototype))) {
     if (Object.hasOwn(own, name)) continue
@@ -140,6 +139,11 @@ function inheritFromResponse(): typeof Response {
   Object.setPrototypeOf(own, Native.prototype)
   own.constructor = Native
   return Native
+}
+
+/** A base class inherits from `Function.prototype`, which is another object in the sandboxes of Jest and Vitest. */
+function isSubclass(constructor: object): boolean {
+  return Object.hasOwn(Object.getPrototypeOf(constructor) as object, 'prototype')
 }
 
 function streamOf(reader: Reader): ReadableStream<Uint8Array> {
