@@ -5,7 +5,7 @@ import {
   type OnApplicationBootstrap,
   type OnApplicationShutdown,
 } from '@nestjs/common'
-import type { Cluster, Queue, QueueWorker } from 'conclave'
+import type { ClusterClient, Queue, QueueWorker } from 'conclave'
 import { Mailer, type Mail } from './mailer.js'
 
 export const CLUSTER = Symbol('cluster')
@@ -16,7 +16,7 @@ export class MailQueue implements OnApplicationBootstrap, BeforeApplicationShutd
   #worker: QueueWorker | undefined
 
   constructor(
-    @Inject(CLUSTER) private readonly cluster: Cluster,
+    @Inject(CLUSTER) private readonly cluster: ClusterClient,
     @Inject(Mailer) private readonly mailer: Mailer,
   ) {
     this.#queue = cluster.queue<Pick<Mailer, 'send'>>('mails')

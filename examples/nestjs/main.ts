@@ -19,7 +19,11 @@ const connect = process.env.CONCLAVE_CONNECT ?? 'embedded:./data'
 
 @Module({
   controllers: [MailController],
-  providers: [Mailer, MailQueue, { provide: CLUSTER, useFactory: () => connectCluster({ connect }) }],
+  providers: [
+    Mailer,
+    MailQueue,
+    { provide: CLUSTER, useFactory: () => connectCluster({ defaults: '0.10', connect }) },
+  ],
 })
 class AppModule {}
 

@@ -8,7 +8,10 @@ const POLL_MS = 200
 /** A killed relay leaves rows whose tasks it has added. Some relay must run again within this time. */
 const DEDUP_MS = 3_600_000
 
-const cluster = await connectCluster({ connect: process.env.CONCLAVE_CONNECT ?? 'embedded:./data' })
+const cluster = await connectCluster({
+  defaults: '0.10',
+  connect: process.env.CONCLAVE_CONNECT ?? 'embedded:./data',
+})
 const orders = cluster.queue('orders')
 const database = await openDatabase()
 

@@ -13,7 +13,7 @@ import {
   startGateway,
   startLocalCluster,
   UsageError,
-  type Cluster,
+  type ClusterClient,
   type LocalCluster,
 } from 'conclave'
 import { describeNode, showChanges } from './changes.ts'
@@ -133,7 +133,7 @@ async function main(options: Options): Promise<void> {
       tasks: new URL('./tasks.js', import.meta.url),
       signal,
     })
-    await using cluster = await connectCluster<Tasks>({ connect: local.connect, signal })
+    await using cluster = await connectCluster<Tasks>({ defaults: '0.10', connect: local.connect, signal })
     await announceLeader(cluster, options.nodes, startedMs)
     if (options.exit) return await runSearch(cluster, search)
     await using experiments = lessons()
@@ -152,7 +152,11 @@ async function main(options: Options): Promise<void> {
   }
 }
 
-async function announceLeader(cluster: Cluster<Tasks>, nodes: number, startedMs: number): Promise<void> {
+async function announceLeader(
+  cluster: ClusterClient<Tasks>,
+  nodes: number,
+  startedMs: number,
+): Promise<void> {
   for await (const leader of cluster.observeLeader(interrupted.signal)) {
     if (leader === null) continue
     const seconds = ((performance.now() - startedMs) / 1000).toFixed(2)
@@ -164,7 +168,7 @@ async function announceLeader(cluster: Cluster<Tasks>, nodes: number, startedMs:
 }
 
 /** Adds one task. The cluster splits the files, searches them, and ranks the documents. */
-async function runSearch(cluster: Cluster<Tasks>, search: Search): Promise<void> {
+async function runSearch(cluster: ClusterClient<Tasks>, search: Search): Promise<void> {
   const { signal } = interrupted
   const task = await cluster.queue('searches').add('search', search, { signal })
   await follow(cluster, task, search.terms, signal)
@@ -173,7 +177,7 @@ async function runSearch(cluster: Cluster<Tasks>, search: Search): Promise<void>
 /** The nodes belong to another process, so this process may die. */
 async function searchOn(connect: string, search: Search): Promise<void> {
   const { signal } = interrupted
-  await using cluster = await connectCluster<Tasks>({ connect, signal })
+  await using cluster = await connectCluster<Tasks>({ defaults: '0.10', connect, signal })
   const task = await cluster.queue('searches').add('search', search, { signal })
   console.log('The search goes on even if this process dies. To get its report then:')
   console.log(`  npm run conclave -- queues result ${task.id} --connect '${connect}'`)
@@ -192,7 +196,7 @@ async function checkFolder(folder: string, signal: AbortSignal): Promise<void> {
 /** Keeps the cluster busy until Ctrl-C, so that people can watch it. */
 async function stayUp(
   { agent, connect }: LocalCluster,
-  cluster: Cluster<Tasks>,
+  cluster: ClusterClient<Tasks>,
   search: Search,
 ): Promise<void> {
   console.log('\nThe cluster searches again and again until Ctrl-C:')

@@ -6,8 +6,8 @@ import { z } from 'zod'
 const SHARDS = [['green tea', 'coffee'], ['teapot'], ['black tea', 'mug']]
 type Search = { Params: { word: string; shard?: string } }
 
-const cluster = await connectCluster({ closeOnSignal: true, shedLoad: true })
-const shop = cluster.service('shop', { prefetch: true, transport: 'http' })
+const cluster = await connectCluster({ defaults: '0.10', closeOnSignal: true })
+const shop = cluster.service('shop')
 const audit = cluster.queue('audit')
 const settings = await cluster.config('shop', { schema: z.object({ maxHits: z.int().min(1) }) }).watch()
 await cluster.lock('migrate').withLock(() => console.log(`${process.pid} migrates the database`))
@@ -36,4 +36,4 @@ app.get('/version', () => 'version 1')
 await app.listen({ host: await reachableAddress(cluster.zk), port: Number(process.env['PORT'] ?? 0) })
 await shop.register(app.server)
 const announce = ({ fencingToken }: Leadership) => console.log(`${process.pid} leads in term ${fencingToken}`)
-await shop.lead(announce, { preferReady: true })
+await shop.lead(announce)

@@ -9,7 +9,12 @@ import { joinCluster, type PartitionContext } from 'conclave'
 import { connect } from '../servers.ts'
 
 const [folder = '.'] = process.argv.slice(2)
-const node = await joinCluster({ connect, closeOnSignal: true, partitions: { count: 4, run: countLines } })
+const node = await joinCluster({
+  defaults: '0.10',
+  connect,
+  closeOnSignal: true,
+  partitions: { count: 4, run: countLines },
+})
 console.log(`${node.id} has joined`)
 
 interface State {
