@@ -36,6 +36,7 @@ test.each([
   ['has a broken ecosystem file', 'ecosystem.config.js', 'ecosystem.config.js', 'module.exports = {'],
   ['lacks the script of its ecosystem file', 'ecosystem.config.js', 'app.cjs', undefined],
   ['is deleted', PROGRAM, '', undefined],
+  ['is deleted, under --defaults', PROGRAM.replace('--rollback', '--defaults 0.10'), '', undefined],
   ['is deleted with its ecosystem file', 'ecosystem.config.js', '', undefined],
 ])(
   'boot - runs the last good release if the new one %s, and a later restart works',
