@@ -12,8 +12,10 @@ import { blockOf, shell } from './support/guides.ts'
 
 const [MACHINE, CLIENT] = [0, 1]
 const ipv6Of = (host: number): string => `fd00::${host + 1}`
-const FLAGS = / (--listen .*) --connect /
-  .exec(blockOf('three-machines', 'conclave up'))![1]!
+const FLAGS = / (--defaults \S+) .* (--listen .*) --connect /
+  .exec(blockOf('three-machines', 'conclave up'))!
+  .slice(1)
+  .join(' ')
   .replaceAll("'", '')
 const [TLS] = /bind :443[^`]*/.exec(readText('docs/guides/three-machines.md'))!
 const DEFAULTS =

@@ -214,7 +214,7 @@ test('systemd - --systemd works beside the unit of 0.7.0, and for a user without
   }
 })
 
-test('systemd - a unit with --rollback boots the last good release while its link dangles', async () => {
+test('systemd - a unit with --defaults boots the last good release while its link dangles', async () => {
   await using project = new Project()
   await using machine = new SystemdMachine(project.beside('machine'))
   await project.install(
@@ -230,7 +230,7 @@ test('systemd - a unit with --rollback boots the last good release while its lin
   })
   await machine.boot()
   await machine.run(`ln -s releases/v1 /srv/shop/current; cd /srv/shop/current
-    conclave up --systemd --name shop -n 1 --listen 3000 --rollback --env-file ../../shop.env -- node web.js
+    conclave up --systemd --defaults 0.10 --name shop -n 1 --listen 3000 --env-file ../../shop.env -- node web.js
     ln -sfn releases/v2 /srv/shop/current`)
   const restart = 'conclave restart --name shop --connect embedded:/var/lib/conclave-shop'
   expect(await machine.try(restart, 'app')).toMatchObject({ code: 1 })

@@ -136,7 +136,7 @@ async function checkSecrets({ site, operator }: Story): Promise<void> {
   const [, token] = /=(.*)/.exec(operator.savedLine('CONCLAVE_JOIN_TOKEN'))!
   const files = '/proc/[0-9]*/cmdline /etc/systemd/system/conclave*/* /etc/conclave-*.env'
   const visible = (await machine.try(`cat ${files}`, 'app')).stdout + (await machine.run('journalctl'))
-  expect(visible).toContain('--rollback')
+  expect(visible).toContain('--trust-proxy')
   for (const text of [secret, token]) expect(visible).not.toContain(text)
   expect(readFileSync(machine.pathOf('/etc/conclave-shop.env'), 'utf8')).toContain(secret)
 }

@@ -5,7 +5,7 @@ import { outputOf, printed, Stage } from '../../releases/stage.ts'
 
 const GUIDE = readFileSync(new URL('../../../docs/guides/process-supervision.md', import.meta.url), 'utf8')
 export const GUIDE_APP = /```js\n(\/\/ app\.js[^]*?)```/.exec(GUIDE)![1]!
-export const GUIDE_COMMAND = /^conclave (up .*--start-offline.*)$/m.exec(GUIDE)![1]!
+export const GUIDE_COMMAND = /^conclave (up .*-- node app\.js)$/m.exec(GUIDE)![1]!
 
 /** Knows nothing of Conclave, and answers with its folder's name. */
 export const PLAIN_APP = `require('http').createServer((_, response) => response.end(require('path').basename(process.cwd()))).listen(process.env.PORT)`
