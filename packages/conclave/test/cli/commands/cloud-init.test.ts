@@ -18,6 +18,14 @@ test.each<[string, Record<string, string>, string?]>([
   ['its default', { [MAIN]: `# ${set('true')}` }],
   ['true', { [MAIN]: set('True') }, BOTH],
   ['template', { [DROP_IN]: set('"template"') }, BOTH],
+  ['a number', { [MAIN]: set('1') }, BOTH],
+  ['a byte order mark', { [DROP_IN]: `\uFEFF${set('true')}` }, BOTH],
+  ['JSON', { [DROP_IN]: '{ "manage_etc_hosts": true }' }, BOTH],
+  ['an indented file', { [DROP_IN]: `#cloud-config\r\n  ${set('yes')}` }, BOTH],
+  ['the value below a comment', { [DROP_IN]: set('# for the hubs\n  true') }, BOTH],
+  ['a repeated key', { [MAIN]: set('false') + set('true') }, BOTH],
+  ['a syntax error elsewhere', { [MAIN]: `${set('true')}users: [a\n` }, BOTH],
+  ['the key inside a text', { [MAIN]: `final_message: |\n  ${set('true')}` }],
   ['localhost', { [MAIN]: set('localhost') }],
   ['a drop-in that turns it off', { [MAIN]: set('true'), [DROP_IN]: set('false'), '/etc/hosts': MARKED }],
   ['user data that override a drop-in', { [DROP_IN]: set('false'), [USER_DATA]: set('true') }, BOTH],
@@ -32,7 +40,7 @@ test.each<[string, Record<string, string>, string?]>([
     mkdirSync(dirname(join(root.path, path)), { recursive: true })
     writeFileSync(join(root.path, path), text)
   }
-  expect(cloudInitWarning(['host-1', 'host-2', 'host-3'], root.path)).toEqual(
+  expect(await cloudInitWarning(['host-1', 'host-2', 'host-3'], root.path)).toEqual(
     expected && expect.stringContaining(expected),
   )
 })

@@ -5,13 +5,15 @@ import { join } from 'node:path'
 import { attempt } from '../../../agents/agent-entries.ts'
 import { readIfPresent } from '../../../systemd/install-unit.ts'
 
-const SETTING = /^["']?manage_etc_hosts["']?\s*:\s*["']?(\w+)/gm
 /** The value `localhost` changes only the line of the machine's own name. */
-const REWRITES = /^(true|yes|on|template)$/i
+const REWRITES = /^(true|yes|on|1|template)$/i
 const TEMPLATES = '/etc/cloud/templates'
 
 /** Returns a warning if the next boot would delete any of these names from /etc/hosts. The paths lie below `root`. */
-export function cloudInitWarning(hosts: readonly string[], root: string = '/'): string | undefined {
+export async function cloudInitWarning(
+  hosts: readonly string[],
+  root: string = '/',
+): Promise<string | undefined> {
   const read = (path: string): string => attempt(() => readIfPresent(join(root, path)) ?? '', '')
   const list = (folder: string, pattern: RegExp): readonly string[] =>
     attempt(() => readdirSync(join(root, folder)), [])
@@ -21,16 +23,25 @@ export function cloudInitWarning(hosts: readonly string[], root: string = '/'): 
   if (!existsSync(join(root, '/etc/cloud')) || existsSync(join(root, '/etc/cloud/cloud-init.disabled')))
     return undefined
 
+  const { parseDocument } = await import('yaml')
+  // Syntax errors elsewhere in a file do not hide the setting, because cloud-init's parser accepts more than ours.
+  const settingIn = (text: string): string | number | boolean | undefined =>
+    attempt(
+      () =>
+        parseDocument(text.replace(/\r\n?/g, '\n'), { merge: true, logLevel: 'silent' }).toJS()
+          .manage_etc_hosts,
+      undefined,
+    )
   // A later file overrides an earlier file.
   const settings = [
     '/etc/cloud/cloud.cfg',
     ...list('/etc/cloud/cloud.cfg.d', /\.cfg$/),
     ...['vendor2-', 'vendor-', ''].map(source => `/var/lib/cloud/instance/${source}cloud-config.txt`),
-  ].flatMap(path => [...read(path).matchAll(SETTING)].map(([, value]) => value!))
+  ].map(path => settingIn(read(path)))
   const present = read('/etc/hosts')
   // A provider can turn the setting on without any of these files. The template's comment then gives it away.
-  const value = settings.at(-1) ?? String(/^#.*manage_etc_hosts/m.test(present))
-  if (!REWRITES.test(value)) return undefined
+  const value = settings.findLast(each => each !== undefined) ?? /^#.*manage_etc_hosts/m.test(present)
+  if (!REWRITES.test(String(value))) return undefined
 
   const kept = list(TEMPLATES, /^hosts\..*tmpl$/).flatMap(path => namesIn(read(path)))
   const lost = [...new Set(hosts)].filter(host => namesIn(present).includes(host) && !kept.includes(host))

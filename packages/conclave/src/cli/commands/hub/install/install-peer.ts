@@ -80,7 +80,7 @@ export async function preparePeer(
   // A member passes `checkNetwork` with a broken name.
   for (const warning of [
     await installation.findNameProblem(),
-    cloudInitWarning(peers.map(({ host }) => host)),
+    await cloudInitWarning(peers.map(({ host }) => host)),
   ])
     if (warning !== undefined) warn(warning)
   await provideZooKeeper(variables)
