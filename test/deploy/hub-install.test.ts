@@ -68,7 +68,11 @@ test(
           `umask 027; ${INSTALL}; conclave ensemble install --out /opt/conclave; chmod -R o= /opt/conclave`,
         ),
       ])
-      await expectRefusal(one, INIT, 'install the tarball conclave-zookeeper')
+      await expectRefusal(
+        one,
+        INIT,
+        "needs Maven, which this machine lacks: run 'apt-get install maven', or install the tarball conclave-zookeeper",
+      )
       await site.addMaven(0)
       await expectRefusal(one, `${INIT} --memory 1535MiB`, 'needs 1536 MiB')
       await expectRefusal(one, INIT.replace('host-3', 'hots-3'), 'hots-3 does not resolve')

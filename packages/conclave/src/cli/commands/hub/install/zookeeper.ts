@@ -2,7 +2,6 @@ import { spawnSync } from 'node:child_process'
 import { chmodSync, existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { UsageError } from '@conclave/core'
-import { ZOOKEEPER_VERSION } from '@conclave/launcher'
 import {
   canFetchJars,
   installRelease,
@@ -43,7 +42,7 @@ export function checkZooKeeper(variables: Variables): void {
     throw new UsageError(`CONCLAVE_ZOOKEEPER_HOME names ${home}, which does not exist`)
   if (!canFetchJars())
     throw new UsageError(
-      `three hubs need Apache ZooKeeper ${ZOOKEEPER_VERSION}, which this machine lacks: install the tarball ${JARS_PACKAGE} beside Conclave with 'npm install -g', or run 'apt-get install maven'`,
+      `fetching Apache ZooKeeper needs Maven, which this machine lacks: run 'apt-get install maven', or install the tarball ${JARS_PACKAGE} beside Conclave with 'npm install -g'`,
     )
 }
 
