@@ -73,11 +73,6 @@ export class Inquiry implements Disposable {
     return [...this.#answers.values()].find(({ cluster }) => cluster !== undefined)?.cluster
   }
 
-  /** Whether a hub has answered without its health, as hubs up to 0.9.0 do. */
-  get hasOldHub(): boolean {
-    return [...this.#answers.values()].some(({ hubs }) => hubs === undefined)
-  }
-
   /** What the hubs have said so far. */
   get hubs(): HubsHealth | undefined {
     return worstOf([this.#observed, ...[...this.#answers.values()].map(({ hubs }) => hubs)])

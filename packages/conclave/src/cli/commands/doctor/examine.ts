@@ -78,7 +78,7 @@ export async function examine(
   const refused = refusedWords(servers).join(', ')
   const { hubs, cluster = 'default', notChecked } = inquiry
   const parts: readonly Partial<Examination>[] = [
-    isHub ? hubServerFindings(servers, hubs, inquiry.hasOldHub) : { findings: serverFindings(servers) },
+    isHub ? hubServerFindings(servers, hubs) : { findings: serverFindings(servers) },
     { findings: certificateFindings(certificates, nodeClock.wallMs()) },
     { findings: target instanceof EmbeddedEngine ? await examineDisk(target.folder) : [] },
     {

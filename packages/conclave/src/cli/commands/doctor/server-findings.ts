@@ -81,7 +81,6 @@ export function serverFindings(servers: readonly ObservedServer[]): readonly Fin
 export function hubServerFindings(
   servers: readonly ObservedServer[],
   hubs: HubsHealth | undefined,
-  hasOldHub: boolean,
 ): Partial<Examination> {
   const facts = servers.map(observed => ({ ...serverFactsOf(observed), isHub: true }))
   const { findings, warnings } = shownProblems(findProblems({ servers: facts }))
@@ -89,11 +88,9 @@ export function hubServerFindings(
   const own = servers
     .flatMap(observed => findingsOf(observed, false))
     .filter(({ check }) => check !== 'disk' || knowsDisk !== true)
-  // Each of three hubs reports a disk that is slow now, so one slow write in its past is no risk. Old hubs do not.
-  const past = own.filter(({ check }) => check === 'disk' && servers.length > 1 && !hasOldHub)
   return {
-    findings: [...findings, ...own.filter(each => !past.includes(each))],
-    warnings: [...warnings, ...past, ...versionFindings(servers)],
+    findings: [...findings, ...own],
+    warnings: [...warnings, ...versionFindings(servers)],
   }
 }
 

@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { certificateFindings } from '../../../../src/cli/commands/doctor/certificates.ts'
 import { spaceFindings } from '../../../../src/cli/commands/doctor/disk-space.ts'
 import {
+  hubServerFindings,
   refusedWords,
   serverFindings,
   sessionFindings,
@@ -169,4 +170,10 @@ describe('doctor - sessions', () => {
       'Change minSessionTimeout on the servers, or ask for 40 s (--session-timeout).',
     ])
   })
+})
+
+test("doctor - a single hub's past slow write stays a finding if its URL has further addresses", () => {
+  const slow = { ...leader, report: 'Mode: standalone\nzk_fsync_threshold_exceed_count\t1\n' }
+  const { findings } = hubServerFindings([slow, { server: 'zk2:2181', failure: 'ECONNREFUSED' }], undefined)
+  expect(findings).toContainEqual(expect.objectContaining({ check: 'disk', where: 'zk1:2181' }))
 })
