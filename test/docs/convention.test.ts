@@ -23,3 +23,11 @@ test("docs - addresses in examples are replaced by the server's, but chroots sta
     chroots: ['/app'],
   })
 })
+
+test.each(['', "defaults: '0.10'", "defaults: '0.10', closeOnSignal: true"])(
+  "docs - a connection with only the options { %s } gets the server's address",
+  options => {
+    const { code } = atServer(`connectCluster(${options && `{ ${options} }`})`, 'localhost:5000')
+    expect(code).toBe(`connectCluster({ connect: 'localhost:5000', ${options} })`)
+  },
+)

@@ -71,7 +71,8 @@ export function filesOf(examples: readonly Example[]): ReadonlyMap<string, strin
 }
 
 const ADDRESSES = /[\w.-]+:2181(?:,[\w.-]+:2181)*/g
-const WITHOUT_ADDRESS = /(connectCluster(?:<.*>)?)\((?:\{ ((?:lead|closeOnSignal): \w+) \})?\)/g
+const WITHOUT_ADDRESS =
+  /(connectCluster(?:<.*>)?)\((?:\{ ((?:(?:defaults|lead|closeOnSignal): [\w.']+(?:, )?)+) \})?\)/g
 
 /** Replaces each address in the code. Also returns the chroots that the code expects. */
 export function atServer(code: string, connectString: string): { code: string; chroots: readonly string[] } {
