@@ -170,6 +170,7 @@ test('start offline - a detached ecosystem file runs its committed release, unti
   const detaching = scene.conclave('up apps.json --start-offline --detach')
   await outputOf(detaching)
   expect(detaching.stderr).toContain('runs its saved plan')
+  expect(detaching.stderr).toContain('the agent runs the last good release, v2')
   await serves(port, 'v2')
   await scene.hub()
   await eventually(() => expect(fetch(`http://127.0.0.1:${port}`)).rejects.toThrow('fetch failed'), {

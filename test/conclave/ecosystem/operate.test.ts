@@ -175,7 +175,9 @@ test('operate - commands follow a current link, keep its data, and a reboot avoi
   link('current', 'releases/v3')
   expect((await run('restart --name web', 'current')).code).toBe(1)
   await ok('down', 'current')
-  expect((await ok(UP, 'current')).stderr).toContain('worker is stopped')
+  const { stderr } = await ok(UP, 'current')
+  expect(stderr).toContain('worker is stopped')
+  expect(stderr).toMatch(/runs the last good release, v2, .* v3 was rejected/)
   expect(await ask(port)).toBe('two')
 })
 

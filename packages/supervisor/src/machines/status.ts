@@ -114,7 +114,7 @@ export interface CommittedRelease {
 export interface Fallback {
   /** A whole sentence, with the cause. */
   readonly description: string
-  /** A restart on this host has rejected the release on disk, so the operator has already seen a failure. */
+  /** The start has not failed: an earlier restart has rejected the release on disk, or an offline start follows its saved plan. */
   readonly isExpected: boolean
 }
 

@@ -148,7 +148,7 @@ export class ReleaseFiles {
   /** Chooses the release for a start without servers. Nobody can say whether the fleet has accepted a new folder, so a pinned release stays. */
   resume(committed: ReleaseInfo): FirstRelease {
     const onDisk = this.onDisk()
-    const { good = onDisk.path, rejected } = this.#recall()
+    const { good = onDisk.path } = this.#recall()
     const hasMoved = good !== onDisk.path && existsSync(good)
     if (hasMoved)
       this.#logger.log('warn', 'the agent starts the last good release instead of the release on disk', {
@@ -156,11 +156,10 @@ export class ReleaseFiles {
         onDisk: onDisk.path,
       })
     const release = hasMoved ? this.#releaseAt(good, this.#goodRecipe ?? this.#recipe) : onDisk
-    const isExpected = rejected.includes(onDisk.path)
-    const reason = `${onDisk.info.folder} ${isExpected ? 'was rejected' : 'cannot be tried while no server answers'}`
+    const reason = `no server can say whether a restart has accepted ${onDisk.info.folder}`
     return {
       release: release.info.folder === committed.folder ? { ...release, info: committed } : release,
-      skipped: hasMoved ? { reason, isExpected } : undefined,
+      skipped: hasMoved ? { reason, isExpected: true } : undefined,
     }
   }
 
