@@ -37,12 +37,12 @@ program('starts all loads together with maxConcurrentLoads: Infinity', { both: 3
   mostLoads(stage, 'await allStarted', '{ maxConcurrentLoads: Infinity }'),
 )
 
-/** Defines `replica`, whose handler gets the shards, and `rooms`, which only calls. */
+/** Defines `replica`, whose handler gets the shards, and `rooms`, which only calls. Both connect with the script's `options`. */
 const REPLICAS = `
   import { createServer } from 'node:http'
   import { setTimeout as sleep } from 'node:timers/promises'
   async function replica(count, load, handle) {
-    const cluster = await conclave.connectCluster()
+    const cluster = await conclave.connectCluster(options)
     const service = cluster.service('rooms')
     const shards = service.shards(count, load)
     const server = createServer((request, response) =>
@@ -51,11 +51,21 @@ const REPLICAS = `
     void shards.serve()
     return { cluster, shards }
   }
-  const rooms = (await conclave.connectCluster()).service('rooms')`
+  const rooms = (await conclave.connectCluster(options)).service('rooms')`
+
+/** Defines `clock`, which stands still while the process waits for the CPU, and the `options` that use this clock. */
+const TICKING_CLOCK = `
+  import { inMemoryServer, VirtualClock } from 'conclave/testing'
+  const clock = new VirtualClock(Date.now())
+  const tick = () => clock.advance(50).then(() => setTimeout(tick, 5))
+  void tick()
+  // The server runs in this process, so the clock also waits for it.
+  const { connectString } = await inMemoryServer({ maxSessionTimeoutMs: 600_000 })
+  const options = { connect: connectString, sessionTimeoutMs: 600_000, platform: { clock } }`
 
 program('reads a finite event stream while its owner shuts down', { both: '1234' }, async stage => {
   await stage.server()
-  const script = stage.script(`${REPLICAS}
+  const script = stage.script(`const options = {}${REPLICAS}
     async function stream(shards, key, response) {
       await shards.asOwner(key, () => response.writeHead(200, { 'content-type': 'text/event-stream' }))
       for (const [event, pauseMs] of [[1, 2_500], [2, 0], [3, 0], [4, 0]]) {
@@ -77,8 +87,7 @@ program(
   'calls 256 shards whose loads take 4 s, while one of two replicas shuts down',
   { both: '0 failed' },
   async stage => {
-    await stage.server()
-    const script = stage.script(`${REPLICAS}
+    const script = stage.script(`${TICKING_CLOCK}${REPLICAS}
     const answer = (shards, key, response) => shards.asOwner(key, () => response.end())
     const leaving = await replica(256, () => {}, answer)
     const keys = [...new Map(Array.from({ length: 5_000 }, (_, key) => [leaving.shards.shardOf('' + key), '' + key])).values()]
@@ -86,7 +95,8 @@ program(
     await callAll()
     // The first loads are instant, which only shortens the setup.
     let [started, loaded] = [0, 0]
-    await replica(256, () => sleep(++started > 112 ? 4_000 : 0).then(() => loaded++), answer)
+    const load = () => new Promise(resolve => clock.setTimer(++started > 112 ? 4_000 : 0, resolve))
+    await replica(256, () => load().then(() => loaded++), answer)
     while (loaded < 128) await sleep(50)
     void leaving.cluster.close()
     console.log((await callAll()).filter(({ reason }) => reason).length + ' failed')
