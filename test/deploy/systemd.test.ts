@@ -226,12 +226,23 @@ test('systemd - a unit with --defaults boots the last good release while its lin
   machine.write({
     '/srv/shop/releases/v1/web.js': WEB,
     '/srv/shop/releases/v2/web.js': 'process.exit(3)',
+    '/srv/shop/releases/v3/web.js': 'process.exit(3)',
     '/srv/shop/shop.env': 'VERSION=one',
   })
   await machine.boot()
-  await machine.run(`ln -s releases/v1 /srv/shop/current; cd /srv/shop/current
-    conclave up --systemd --defaults 0.10 --name shop -n 1 --listen 3000 --env-file ../../shop.env -- node web.js
-    ln -sfn releases/v2 /srv/shop/current`)
+  const deploy = (
+    folder: string,
+    port: number,
+  ) => `ln -sfn releases/${folder} /srv/shop/current; cd /srv/shop/current
+    conclave up --systemd --defaults 0.10 --name shop -n 1 --listen ${port} --env-file ../../shop.env -- node web.js`
+  await machine.run(deploy('v1', 3001))
+  // The unit works after a fallback, so it keeps the new port.
+  const fallback = await machine.try(deploy('v3', 3000))
+  expect(fallback).toMatchObject({ code: 1, stderr: expect.stringContaining('the last good release, v1') })
+  expect(fallback.stderr).not.toContain('has not started')
+  expect(await machine.run(ASK)).toBe('one\n')
+
+  await machine.run('ln -sfn releases/v2 /srv/shop/current')
   const restart = 'conclave restart --name shop --connect embedded:/var/lib/conclave-shop'
   expect(await machine.try(restart, 'app')).toMatchObject({ code: 1 })
   await machine.run('rm -r /srv/shop/releases/v2')

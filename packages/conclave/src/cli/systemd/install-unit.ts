@@ -52,7 +52,7 @@ export function checkSystemd({ file }: Unit): void {
 
 /**
  * Writes the files, enables and restarts the unit, and resolves when it is ready. Otherwise it shows the unit's last lines, and
- * throws `Exit`. A unit that was running then returns to its previous files.
+ * throws `Exit`. A unit that was running then returns to its previous files, unless it works with its last good release.
  */
 export async function installUnit(unit: Unit, ownFiles: readonly UnitFile[] = []): Promise<void> {
   const { name, file, user } = unit
@@ -66,6 +66,7 @@ export async function installUnit(unit: Unit, ownFiles: readonly UnitFile[] = []
   say(`Starting ${name}. Its log is in 'journalctl -u ${name}'.`)
   restartWith(name, files)
   if (await awaitStart(unit)) return
+  if (readReport(name)?.isFallback) throw new Exit(ExitCode.failure)
 
   const goesBack = wasRunning && previous.some(({ text }, index) => text !== files[index]!.text)
   if (goesBack) restartWith(name, previous)

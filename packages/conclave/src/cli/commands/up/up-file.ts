@@ -102,7 +102,8 @@ export async function upFile(
     if (caller === undefined) warn(sentence)
     else caller.warnLast(sentence)
   }
-  onStarted?.(summary.length === 0)
+  const works = failures.every(failure => failure === undefined || failure.isFallback)
+  onStarted?.(summary.length === 0, works && summary.length > 0)
   await Promise.race([aborted(signal), observer.failed])
 }
 

@@ -27,6 +27,7 @@ import { aborted } from '../../interrupt.ts'
 import { messagesUseNames } from '../../terminal/describe-replica.ts'
 import { say, sayAt, warn } from '../../terminal/output.ts'
 import { Observer } from './observer.ts'
+import type { ReportStart } from '../../systemd/start-report.ts'
 import { probesOf, type ProbeSlot } from './probes.ts'
 import { agentOptionsOf } from '../../input/program-values.ts'
 import { tellOfLeaders } from './tell-of-leaders.ts'
@@ -43,7 +44,7 @@ export interface UpContext {
   /** Set in a detached agent. */
   readonly caller: Caller | undefined
   /** Set if `--detach` or `--systemd` may be waiting for the outcome of the start. */
-  readonly onStarted: ((isReady: boolean) => void) | undefined
+  readonly onStarted: ReportStart | undefined
   readonly probes: ProbeSlot
   readonly signal: AbortSignal
 }
@@ -101,7 +102,7 @@ export async function upProgram(program: readonly string[], context: UpContext):
   const giveUp = ({ reason, isFallback }: NotReady): void => {
     sayAt('error', `conclave: ${name ?? 'the program'}${isFallback ? '' : ' has not started'}: ${reason}`)
     showFailure()
-    onStarted?.(false)
+    onStarted?.(false, isFallback)
   }
   void readiness?.then(outcome => outcome?.isSlow && giveUp(outcome))
   await starting.catch((error: unknown) => {
