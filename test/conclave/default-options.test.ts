@@ -12,6 +12,7 @@ import {
 } from 'conclave'
 import { testCluster } from 'conclave/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { urlOf } from '../releases/data/hub-access.mjs'
 
 const defaults = '0.10'
 
@@ -128,6 +129,15 @@ test("defaults - an agent uses them, and keeps them from its replicas' code", as
   const [argv, env] = await (await get('/'))!.json()
   const added = Object.entries(env).filter(([name, value]) => process.env[name] !== value)
   expect(JSON.stringify([argv, added])).not.toMatch(/defaults|"0\.10"/i)
+})
+
+test("defaults - an agent's outageMs still limits its start", async () => {
+  await using home = temporaryFolder()
+  vi.stubEnv('XDG_DATA_HOME', home.path)
+  onTestFinished(() => void vi.unstubAllEnvs())
+  const connect = urlOf('setup', [`127.0.0.1:${await freePort()}`])
+  const starting = startAgent({ connect, defaults, outageMs: 50, nodes: 1, command: [process.execPath] })
+  await expect(starting).rejects.toMatchObject({ code: 'CONNECTION_LOSS' })
 })
 
 test('defaults - each entry point refuses an unknown version before it connects', async () => {

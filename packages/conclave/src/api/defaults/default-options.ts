@@ -22,7 +22,7 @@ export interface DefaultOption {
   /** A dot names an option in an object, such as `listen.connectedPath`. It applies only if the caller passes that object. */
   readonly option: string
   readonly value: boolean | number | string
-  /** Leaves the value out where it would cause an error. */
+  /** Leaves the value out where it would cause an error, or override an explicit option. */
   readonly condition?: Condition
   /** For the reference page, in Markdown. */
   readonly reason: string
@@ -98,8 +98,9 @@ export const DEFAULT_OPTIONS: readonly DefaultOption[] = [
     option: 'startOffline',
     value: true,
     condition: {
-      text: 'with `command`, if the user has a home folder or `XDG_DATA_HOME`',
-      holds: ({ command }) => command !== undefined && canSavePlan(),
+      text: 'with `command` and without `outageMs`, if the user has a home folder or `XDG_DATA_HOME`',
+      // An offline start ignores `outageMs`, and waits for the servers without a limit.
+      holds: ({ command, outageMs }) => command !== undefined && outageMs === undefined && canSavePlan(),
     },
     reason: 'A host that reboots during a hub outage still starts its replicas.',
   },

@@ -13,7 +13,7 @@ const PINNED = {
     'lead: preferReady = true',
     'serve: preferReachable = true',
     'startAgent: rollback = true, with `command`',
-    'startAgent: startOffline = true, with `command`, if the user has a home folder or `XDG_DATA_HOME`',
+    'startAgent: startOffline = true, with `command` and without `outageMs`, if the user has a home folder or `XDG_DATA_HOME`',
     'startAgent: listen.connectedPath = "/.conclave/connected"',
   ],
 }
