@@ -201,7 +201,10 @@ test('rollback - a version that listens but never answers fails its restart', as
   up(`-n 1 --rollback --listen ${await freePort()} --start-timeout 5s -- node app.cjs`)
   await untilUp(1)
   link('mute')
-  expect(await restart()).toEqual({ code: 1, text: expect.stringContaining('does not answer HEAD /') })
+  expect(await restart()).toEqual({
+    code: 1,
+    text: expect.stringMatching(/does not answer HEAD \/; .* health check/),
+  })
   expect(await answers()).toEqual(['one'])
 })
 

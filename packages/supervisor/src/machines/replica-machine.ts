@@ -408,7 +408,8 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
   /** What a starting replica still lacks. */
   get startObstacle(): string | undefined {
     if (this.process === undefined) return 'its process has not started'
-    if (this.#isMute) return 'it listens, but does not answer HEAD /'
+    if (this.#isMute)
+      return 'it listens, but does not answer HEAD /; if it never answers that request, give it a health check'
     if (this.#lacksEndpoint) return `it does not listen on port ${this.process.port}, which it got in PORT`
     if (this.#owesSignal) return "it has not sent 'ready', which wait_ready asks for"
     if (this.reports.awaitsCluster && this.#context.hasServers()) return NOT_CONNECTED

@@ -90,7 +90,8 @@ export const DEFAULT_OPTIONS: readonly DefaultOption[] = [
     option: 'rollback',
     value: true,
     condition: { text: 'with `command`', holds: ({ command }) => command !== undefined },
-    reason: 'A failed deployment [returns every host to the last good release](../guides/deploying.md).',
+    reason:
+      'A failed deployment [returns every host to the last good release](../guides/deploying.md). With `listen` and without `health`, a replica must answer `HEAD /`.',
   },
   {
     since: '0.10',

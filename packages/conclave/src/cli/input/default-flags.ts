@@ -41,7 +41,7 @@ export const DEFAULT_FLAGS: readonly DefaultFlag[] = [
     value: true,
     appliesTo: 'program',
     reason:
-      'A failed restart returns every host to the last good release, and a crashed replica never starts an untested release.',
+      "A failed restart returns every host to the last good release, and a crashed replica never starts an untested release. Behind `--listen`, a replica [must answer `HEAD /`](rules/programs.md#restarts-and-releases), so give a server that has only WebSockets `--check 'tcp://127.0.0.1:$PORT'`.",
   },
   {
     since: '0.10',
