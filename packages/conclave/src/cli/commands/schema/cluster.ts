@@ -24,6 +24,26 @@ const {
   OutcomeDetails,
 } = contract
 
+const backlog = z
+  .object({
+    fill: z.number().describe('The used share of the nearest limit. Adds wait from 1 on.'),
+    limit: z.string().describe('The nearest limit: `bytes`, `tasks`, or the `memory` of a single hub.'),
+    maxBytes: Count,
+    maxTasks: Count,
+  })
+  .optional()
+  .describe('Only from a leader that serves queues: how near all queues together are to their limit.')
+
+const Problem = z.object({
+  kind: z.string().describe('Such as `noLeader`. Later releases may add kinds.'),
+  severity: z.enum(['critical', 'warning']),
+  isAdvisory: z.boolean().optional().describe('It changes no exit code, because it may be intended.'),
+  scope: z.string().describe('What `name` names, such as `hub` or `queue`.'),
+  name: z.string().nullable().describe('`null` stands for the unnamed program, or for the whole cluster.'),
+  cause: z.string(),
+  remedy: z.string(),
+})
+
 const Role = z.enum(['leader', 'worker'])
 const Part = z.number().min(0)
 
@@ -111,6 +131,7 @@ export const Reports = z.array(
     isStandIn: contract.Node.shape.isStandIn,
     worksWhileLeading: contract.Node.shape.worksWhileLeading,
     downgradeObstacles,
+    backlog,
     sickWorkers: z.array(z.string()).describe('Only from the leader.'),
     store: z
       .object({
@@ -182,10 +203,12 @@ export const Status = z.object({
       healthProblem,
       unreachable: z.string().optional().describe('Why the leader cannot connect to this worker.'),
       absence,
+      isHub: z.boolean().optional().describe('A hub runs no tasks. It is listed while another hub leads.'),
     }),
   ),
   mixedCode: z.array(MixedCode),
   downgradeObstacles,
+  backlog,
   releases: z
     .array(z.object({ version: z.string().nullable(), nodeIds: z.array(z.string()) }))
     .describe('The nodes that answer, by their release of Conclave. `null` stands for 0.3.0 or earlier.'),
@@ -243,6 +266,11 @@ export const Status = z.object({
     .array(z.string())
     .optional()
     .describe('Records of a newer version, and a leader that is too old.'),
+  problems: z
+    .array(Problem)
+    .optional()
+    .describe('What is wrong, with its cause and remedy. Absent up to 0.9.0.'),
+  notChecked: z.array(z.string()).optional().describe('What a sick hub has kept the command from learning.'),
 })
 
 /** `conclave jobs show` */

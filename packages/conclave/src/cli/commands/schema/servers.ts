@@ -38,6 +38,8 @@ const Finding = z.object({
   where: z.string().describe('A server, or the path of a znode.'),
   problem: z.string(),
   advice: z.string(),
+  kind: z.string().optional().describe('Only for a problem that `status` shows too, under the same kind.'),
+  severity: z.enum(['critical', 'warning']).optional(),
 })
 
 /** `conclave doctor` */
