@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url'
 import { defineConfig } from 'vitest/config'
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
 import { NEEDS } from './scripts/needs.mjs'
-import { runsAlone, secondsOf } from './scripts/test/durations.mjs'
+import { LANES, runsAlone, secondsOf } from './scripts/test/durations.mjs'
 import { readSources } from './scripts/test/sources.mjs'
 import { mayHaveTier, TIERS } from './scripts/test/tiers.mjs'
 
@@ -98,8 +98,8 @@ const previous = process.env.CONCLAVE_PREVIOUS_TESTS
 
 export default defineConfig({
   test: {
-    // More workers than cores starve the tests' servers, and sessions expire.
-    maxWorkers: availableParallelism(),
+    // More workers starve the tests' servers, and sessions expire.
+    maxWorkers: Math.floor(availableParallelism() * (tier === 'full' ? LANES / 2 : 1)),
     ...(tier === 'full' && { sequence: { sequencer: LongestFirst } }),
     tags: [
       ...Object.entries(TIERS).map(([name, description]) => ({ name, description })),

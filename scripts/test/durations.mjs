@@ -9,8 +9,8 @@ const LISTED_SECONDS = 20
 const USUAL_SECONDS = 8
 const seconds = JSON.parse(readFileSync(TABLE, 'utf8'))
 
-/** How many `full` files run at once on two cores. */
-export const LANES = 2
+/** How many `full` files run at once on two cores. A file uses about half a core, because it often waits. */
+export const LANES = 3
 
 /** These files run three Java servers and about 20 busy processes, which would starve any other file. */
 const ALONE = ['test/cluster/node/faults/faults.', 'test/hub/machine-events.', 'test/hub/sick-machines/']

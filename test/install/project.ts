@@ -51,19 +51,23 @@ export class Project implements AsyncDisposable {
   /** Makes the tarballs in `beside('release')`, and returns the path of the one that contains everything. */
   async pack(...options: string[]): Promise<string> {
     const script = join(root, 'scripts/pack.mjs')
-    const packInto = async (folder: string) =>
-      (await this.run([process.execPath, script, ...options, folder]))[0]!
+    const packInto = (folder: string) => this.run([process.execPath, script, ...options, folder])
+    const release = this.beside('release')
     const shared = process.env['CONCLAVE_TEST_TARBALLS']
-    if (shared === undefined || !options.includes('--no-parts')) return packInto(this.beside('release'))
-    const findShared = () => readdirSync(shared).find(name => name.endsWith('.tgz'))
+    if (shared === undefined) return (await packInto(release))[0]!
+    const kind = `tarballs${options.join('')}.`
+    const findShared = () => readdirSync(shared).find(name => name.startsWith(kind))
     if (findShared() === undefined) {
       // Another worker must not find half a tarball.
-      const draft = await packInto(mkdtempSync(join(shared, 'draft-')))
-      renameSync(draft, join(shared, basename(draft)))
+      const draft = mkdtempSync(join(shared, 'draft-'))
+      await packInto(draft)
+      renameSync(draft, join(shared, kind + basename(draft)))
     }
-    const copy = join(this.beside('release'), findShared()!)
-    cpSync(join(shared, basename(copy)), copy)
-    return copy
+    cpSync(join(shared, findShared()!), release, { recursive: true })
+    return join(
+      release,
+      readdirSync(release).find(name => /^conclave-\d/.test(name))!,
+    )
   }
 
   async install(...args: string[]): Promise<void> {
