@@ -41,6 +41,9 @@ test.for([
   play(fc.sample(HISTORIES['endings']!, { seed, numRuns, unbiased: true }).at(-1)!, mode, 1),
 )
 
+test('model of the guides - one key may start twice in an action while the task of another is in the store', () =>
+  checkModel(['tasks', 'shelves', 500], 661_900, 1))
+
 test('model of the guides - a bulk action counts a child whose outcome a fold has packed meanwhile', () =>
   checkModel(['removals', 'shelves', 1], 5_177, 2))
 

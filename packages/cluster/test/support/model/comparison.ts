@@ -218,19 +218,20 @@ export class Comparison {
   /** A held task has used the turn of its key when its worker fetched it, and the model does not see that moment. */
   #judgeTurns(hadHeldTasks: boolean): void {
     const { contenders } = this.#model
+    // A key whose next task does not fit into the front joins the round when that task is back.
+    // That may be after all starts of this action.
+    const shelved = contenders.filter(task => this.#system.isInStore(this.idOf(task)!))
+    const outOfRound = [...this.#shelved, ...shelved]
     for (const other of this.#model.tasks)
       if (!contenders.includes(other) || !this.#contenders.includes(other)) other.overtakenBy = []
       else
         for (const task of this.#begun) {
           const usesTurn = !hadHeldTasks && !this.#ofDeadLeader.has(this.attempts.get(task)!)
-          const reason = this.#model.overtake(task, other, usesTurn)
+          const reason = this.#model.overtake(task, other, usesTurn && !outOfRound.includes(other))
           if (reason !== undefined)
             throw new Error(`${task.label} has begun before ${other.label}, although ${reason}`)
         }
-    // A key whose next task does not fit into the front joins the round when that task is back.
-    // That may be after the starts of this action.
-    const shelved = contenders.filter(task => this.#system.isInStore(this.idOf(task)!))
-    for (const task of [...this.#shelved, ...shelved]) task.overtakenBy = []
+    for (const task of outOfRound) task.overtakenBy = []
     this.#shelved = shelved
     this.#contenders = contenders
     this.#begun.length = 0
