@@ -58,7 +58,7 @@ export function usesOfCommands(dataFolder: string): Readonly<Record<string, Use>
     ensemble: { args: ['init', '--hosts', 'zk1,zk2,zk3', '--out', 'ensemble', '--secure'], says: /ensemble/ },
     log: { args: [dataFolder], says: /\/conclave/ },
     snapshot: { args: [dataFolder], says: /^\/zookeeper /m },
-    schema: { args: ['status'], says: /json-schema\.org/ },
+    schema: { args: ['doctor'], says: /json-schema\.org/ },
     completion: { args: ['bash'], says: /complete/ },
     help: { args: ['run'], says: /Usage: conclave run/ },
     restart: { args: ['--trial', '0s'], says: /All replicas are replaced/ },
