@@ -24,7 +24,7 @@ const LEFT_OUT = [
   'nodes',
   'registry',
   'security',
-  ...['kubernetes-nodes', 'secure-ensemble'].flatMap(name => [name, `without-a-hub/${name}`]),
+  ...['ensemble', 'kubernetes-nodes', 'secure-ensemble'].flatMap(name => [name, `without-a-hub/${name}`]),
 ].map(name => `docs/guides/${name}.md`)
 
 const STORIES: Readonly<Record<string, (document: string) => Promise<void>>> = {
