@@ -35,9 +35,10 @@ export class BootTrial {
       if (ending?.problem === undefined || isKilledOnPurpose) continue
       const failed = (this.#failed.get(place) ?? new Set<number>()).add(id)
       this.#failed.set(place, failed)
-      const cannotRetry =
-        ending.exit?.error !== undefined || (ending.restartDelayMs ?? 0) > MAX_RETRY_DELAY_MS
-      if (failed.size >= CRASH_LOOP_FAILURES || (cannotRetry && !this.hasStarted))
+      // Each retry of a hung start would leave the host without a replica for another start timeout.
+      const isSlowToRetry = ending.hasTimedOut === true || (ending.restartDelayMs ?? 0) > MAX_RETRY_DELAY_MS
+      const isFinal = ending.exit?.error !== undefined || isSlowToRetry
+      if (failed.size >= CRASH_LOOP_FAILURES || (isFinal && !this.hasStarted))
         this.#failure ??= ending.problem
     }
     return this.#failure

@@ -16,6 +16,8 @@ export interface Ending {
   readonly problem: string | undefined
   /** The agent has stopped the replica without a fault of the replica, so its exit is no failure. */
   readonly isDismissed: boolean
+  /** The replica was not up within the start timeout. */
+  readonly hasTimedOut?: boolean | undefined
   readonly frozenForMs?: number | undefined
   /** Set if a replica with a restart delay has exited by itself. */
   readonly restartDelayMs?: number | undefined

@@ -377,6 +377,7 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
     const mayServe = this.reports.instances.some(({ state }) => state === 'waiting')
     if (this.#context.settings.failOpen && mayServe) this.#stop(problem, nowMs)
     else this.#kill(problem)
+    this.ending &&= { ...this.ending, hasTimedOut: true }
   }
 
   /** What a replica does after its start, for example as a new leader, says nothing about the start of the next. */
