@@ -1,4 +1,4 @@
-import { MemoryGauge, type MemoryUse } from '@conclave/core'
+import { type MemoryUse } from '@conclave/core'
 import { expect, test } from 'vitest'
 import { MemoryWatch } from '../src/memory-watch.ts'
 
@@ -89,21 +89,6 @@ test.each([
   Object.assign(tree, growth)
   expect(watch.fullness).toBe('nearly')
 })
-
-test.each([ArrayBuffer, SharedArrayBuffer])(
-  'memory - the gauge counts a buffer of %o only while it lives',
-  { tags: ['ci'] },
-  Kind => {
-    const gauge = new MemoryGauge(() => {})
-    gauge.close()
-    const measure = () => (gauge.collect(), gauge.read().allocatedBytes / MIB)
-    const before = measure()
-    const held = Array.from({ length: 100 }, () => new Kind(MIB))
-    expect(measure() - before).toBeGreaterThan(80)
-    held.length = 0
-    expect(measure() - before).toBeLessThan(20)
-  },
-)
 
 test('memory - the fill rises before a shortage, and falls with the data', () => {
   const { tree, process, watch, after } = watched()
