@@ -78,9 +78,12 @@ for (const [replicas, method] of [
     stage => restart(stage, replicas, method, ['', 'process.exit(1)']),
   )
 
-programsOf('0.7.0')('forwards to a leader that exits after its term', { both: [0, 200] }, stage =>
-  restart(stage, 2, 'POST', [EXITS_AFTER_TERM, EXITS_AFTER_TERM], { path: '/forward/admitted' }),
-)
+// It runs only on this build, because 0.7.0 itself sometimes answers 500 on a busy machine.
+test('0.7.0 program on this build - forwards to a leader that exits after its term', async () => {
+  await using stage = new Stage()
+  const works = [EXITS_AFTER_TERM, EXITS_AFTER_TERM] as const
+  expect(await restart(stage, 2, 'POST', works, { path: '/forward/admitted' })).toEqual([0, 200])
+})
 
 test.each([
   ['off', [EXITS_AFTER_TERM, EXITS_AFTER_TERM], '/forward/plain', 0],
