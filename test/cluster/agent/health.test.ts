@@ -117,7 +117,8 @@ test('health - with --fail-open, a replica that fails alone is unlisted and repl
   const { write, replicas, untilListed, untilUp } = await startShop([...CHECK, '--fail-open'])
   write(`sick-${replicas[0]!.pid}`, '')
   const after = await untilUp(2, replicas.slice(0, 1))
-  expect(after[1]).toEqual(replicas[1])
+  // A replica reports its instances only after it is up.
+  expect(after[1]).toMatchObject(replicas[1]!)
   await untilListed(after)
 })
 
