@@ -1,4 +1,4 @@
-// 0.9.0 programs that could notice the reports about unreachable replicas, or what a starting or leaving replica does.
+// 0.9.0 programs that could notice the reports about unreachable replicas, or what a starting, leaving or lost replica does.
 
 import { createServer } from 'node:http'
 import { eventually, freePort } from '@conclave/testing'
@@ -129,3 +129,45 @@ program(
     return outputOf(script)
   },
 )
+
+/** Posts to a leader whose session then ends. With `sslPort`, the TLS handshake never finishes, so the request is never sent. */
+async function postToLostLeader(
+  stage: Stage,
+  field: 'port' | 'sslPort',
+  options: string = '',
+): Promise<string> {
+  await stage.server()
+  const script = stage.script(`
+    import { once } from 'node:events'
+    import { createServer } from 'node:http'
+    import { createServer as createTcpServer } from 'node:net'
+    const [lost, next, caller] = await Promise.all([1, 2, 3].map(() => conclave.connectCluster()))
+    const silent = createTcpServer().listen(0, '127.0.0.1')
+    await once(silent, 'listening')
+    const { instance } = await lost.service('shop').register(silent, { ${field}: silent.address().port })
+    const { path } = await new Promise(resolve => lost.service('shop').lead(resolve).catch(() => {}))
+    await next.service('shop').register(createServer((request, response) => response.end('next')).listen(0, '127.0.0.1'))
+    void next.service('shop').lead()
+    const post = caller.service('shop', { ${options} }).fetchLeader('/', { method: 'POST', timeoutMs: 5_000 })
+    await once((await once(silent, 'connection'))[0], 'data')
+    await lost.zk.detach()
+    for (const each of [path, '/services/shop/' + instance.id]) await caller.zk.delete(each)
+    console.log(await post.then(response => response.text(), error => error.code + ' ' + error.outcome))
+    process.exit()`)
+  return outputOf(script)
+}
+
+program(
+  'posts to a lost leader that accepts no connection',
+  { old: 'TIMEOUT not-applied', today: 'next' },
+  stage => postToLostLeader(stage, 'sslPort'),
+)
+
+program('has sent a POST to a leader that is then lost', { both: 'TIMEOUT unknown' }, stage =>
+  postToLostLeader(stage, 'port'),
+)
+
+test('rejectOnFailover - a sent POST rejects when its lost leader has a successor', async () => {
+  await using stage = new Stage()
+  expect(await postToLostLeader(stage, 'port', 'rejectOnFailover: true')).toBe('SERVICE_UNAVAILABLE unknown')
+})

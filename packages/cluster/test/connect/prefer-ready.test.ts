@@ -144,6 +144,7 @@ test('preferReady - is off by default, and a failing work still rejects', async 
   await other.register(http, { noticeMs: 0 })
   await expect(other.lead(undefined, { preferReady: 'yes' })).rejects.toThrow('preferReady must be')
   expect(() => cluster.service('third', { preferReachable: 'yes' })).toThrow('preferReachable must be')
+  expect(() => cluster.service('third', { rejectOnFailover: 1 })).toThrow('rejectOnFailover must be')
   await expect(other.shards(1, () => {}).serve({ preferReachable: 'yes' })).rejects.toThrow(
     'preferReachable must be',
   )

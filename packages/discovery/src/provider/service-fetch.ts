@@ -18,6 +18,10 @@ export interface RequestContext {
   readonly pick: (key: string | undefined, except: ReadonlySet<string>) => ServiceInstance | undefined
   /** Whether the provider has dropped the instance, although it has announced no departure. */
   readonly isLost: (instance: ServiceInstance) => boolean
+  /** The listed instances, whatever their tags and status. */
+  readonly known: () => readonly ServiceInstance[]
+  /** Whether the instance has announced its departure, or the provider does not follow the departures. */
+  readonly mayHaveDeparted: (instance: ServiceInstance) => boolean
   /** Whether any instance is ready, even if the provider's tags exclude it. */
   readonly hasReadyInstance: () => boolean
   /** See `FailureMemory.holdTrial`. */
@@ -61,12 +65,16 @@ export async function fetchFromService(context: RequestContext, request: Service
     attempt?.response?.body?.cancel().catch(() => {})
     const isUnreachable = watchUnreachable(instance)
     const isBlocked = (): boolean => context.isBlocked?.(instance) === true
-    const shouldMove = (): boolean => (isLost(instance) || isUnreachable() || isBlocked()) && hasAlternative()
+    const isGone = (): boolean => isLost(instance) || isUnreachable()
     const endTrial = holdTrial(instance)
     const isDoubtful = endTrial !== undefined || isBlocked()
     const connectTimeoutMs = isDoubtful && hasAlternative() ? TRIAL_CONNECT_TIMEOUT_MS : undefined
     try {
-      attempt = await request.send(instance, shouldMove, connectTimeoutMs)
+      attempt = await request.send(instance, {
+        endsUnsent: () => isGone() && hasAlternative(),
+        endsIdempotent: () => (isGone() || isBlocked()) && hasAlternative(),
+        connectTimeoutMs,
+      })
     } finally {
       endTrial?.()
     }
@@ -93,7 +101,10 @@ export function fetchFromAll(
   return Promise.all(
     instances.map(async (instance): Promise<InstanceResponse> => {
       const connectTimeoutMs = isBlocked?.(instance) ? TRIAL_CONNECT_TIMEOUT_MS : undefined
-      const attempt = await request.send(instance, () => isLost(instance), connectTimeoutMs)
+      const attempt = await request.send(instance, {
+        endsIdempotent: () => isLost(instance),
+        connectTimeoutMs,
+      })
       if (attempt.response !== undefined) return { instance, response: attempt.response }
       if (attempt.fault !== 'response') reportUnresponsive(instance, attempt.error)
       const what = `the instance ${instance.id} of ${serviceName}`

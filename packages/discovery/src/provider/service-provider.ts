@@ -198,6 +198,8 @@ export class ServiceProvider {
       serviceName: provider.#serviceName,
       provider,
       pick: (key, except) => provider.#pick(key, except),
+      known: () => provider.#known,
+      mayHaveDeparted: instance => provider.#service === undefined || provider.#guard.hasDeparted(instance),
       hasReadyInstance: () =>
         provider.#known.some(({ status, isFallback }) => status === 'up' && !isFallback),
       holdTrial: ({ id }) => provider.#failures.holdTrial(id, provider.#nowMs()),

@@ -73,6 +73,18 @@ export type Attempt =
       readonly fault: Fault
     }
 
+/** When an attempt stops waiting for its response. The conditions are polled. */
+export interface Patience {
+  /** Ends an attempt that has certainly not been sent, and therefore counts as no delivery. */
+  readonly endsUnsent?: (() => boolean) | undefined
+  /** Ends an attempt of a request that is safe to repeat. */
+  readonly endsIdempotent?: (() => boolean) | undefined
+  /** Ends an attempt of any other request. Its outcome is then unknown. */
+  readonly endsOther?: (() => boolean) | undefined
+  /** Ends only an attempt that has certainly not been sent. */
+  readonly connectTimeoutMs?: number | undefined
+}
+
 /** Limits the extra load that retries put on a failing service. Refused connections do not count. */
 const MAX_ATTEMPTS = 3
 
@@ -80,7 +92,7 @@ const MAX_ATTEMPTS = 3
 const SAFE_METHODS = new Set(['GET', 'HEAD', 'OPTIONS', 'TRACE'])
 const IDEMPOTENT_METHODS = new Set([...SAFE_METHODS, 'PUT', 'DELETE'])
 
-/** An instance must be lost at two checks in a row, because the news of a graceful departure can follow the removal. */
+/** A sent request ends only after two checks in a row, because the news of a graceful departure can follow the removal. */
 const LOSS_CHECK_INTERVAL_MS = 250
 
 export class ServiceRequest {
@@ -179,11 +191,8 @@ export class ServiceRequest {
     for (const { cancellation } of this.#inFlight) cancellation.abort(error)
   }
 
-  /**
-   * Rejects if the caller has given up, or the request is invalid. A request that is safe to repeat stops waiting for its
-   * response once `isLost` holds. `connectTimeoutMs` ends only an attempt that has certainly not been sent.
-   */
-  async send(address: Address, isLost: () => boolean, connectTimeoutMs?: number): Promise<Attempt> {
+  /** Rejects if the caller has given up, or the request is invalid. */
+  async send(address: Address, patience: Patience = {}): Promise<Attempt> {
     this.throwIfAborted()
     const { clock, fetch, transport = fetchTransport, observer } = this.#sender
     const [url, startMs] = [urlOf(address, this.#path), clock.nowMs()]
@@ -193,8 +202,10 @@ export class ServiceRequest {
     this.#lastWire = wire
     this.#inFlight.add(flight)
     observer?.onCall(address)
-    const timers = this.#limit(flight, url, connectTimeoutMs)
-    if (this.#isIdempotent && !this.isStream) timers.push(abortOnLoss(clock, cancellation, isLost))
+    const timers = this.#limit(flight, url, patience.connectTimeoutMs)
+    const endsSent = this.#isIdempotent && !this.isStream ? patience.endsIdempotent : patience.endsOther
+    if (endsSent ?? patience.endsUnsent)
+      timers.push(abortOnLoss(clock, flight, patience.endsUnsent, endsSent))
     try {
       const response = await transport(url, this.#init, flight)
       observer?.onResponse(address, response)
@@ -258,11 +269,18 @@ export class ServiceRequest {
   }
 }
 
-function abortOnLoss(clock: Clock, cancellation: Cancellation, isLost: () => boolean): Timer {
+function abortOnLoss(
+  clock: Clock,
+  { wire, cancellation }: Flight,
+  endsUnsent: (() => boolean) | undefined,
+  endsSent: (() => boolean) | undefined,
+): Timer {
   let wasLost = false
   const check = (): void => {
-    const isLostNow = isLost()
-    if (wasLost && isLostNow) cancellation.abort(new Error('the instance was lost before it answered'))
+    const isLostNow = endsSent?.() === true
+    if (wire.hasStarted === false && endsUnsent?.() === true)
+      cancellation.abort(new Error('the instance was given up before it accepted the connection'))
+    else if (wasLost && isLostNow) cancellation.abort(new Error('the instance was lost before it answered'))
     else timer = clock.setTimer(LOSS_CHECK_INTERVAL_MS, check)
     wasLost = isLostNow
   }

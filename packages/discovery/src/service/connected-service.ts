@@ -23,7 +23,7 @@ import {
   type InstanceResponse,
   type RequestContext,
 } from '../provider/service-fetch.ts'
-import { requestContextOf } from '../provider/service-provider.ts'
+import { requestContextOf, type ServiceProviderOptions } from '../provider/service-provider.ts'
 import { ServiceRequest, type Address } from '../provider/service-request.ts'
 import { ReachSurvey } from '../reach/reach-survey.ts'
 import type { Registration } from '../registration.ts'
@@ -44,6 +44,7 @@ import type {
 import { isOwnUnchecked } from '../starting-instances.ts'
 import { DrainingServer } from './draining-server.ts'
 import { explainShutdown } from './explain-shutdown.ts'
+import { watchInstanceLoss } from './instance-loss.ts'
 import { LeaderRoute } from './leader-route.ts'
 import { withOutageProbes } from './outage-probes.ts'
 import { OwnReadiness } from './own-readiness.ts'
@@ -68,6 +69,7 @@ const OPTIONS: OptionNames<ServiceOptions> = {
   format: true,
   prefetch: true,
   preferReachable: true,
+  rejectOnFailover: true,
   transport: true,
 }
 
@@ -92,7 +94,7 @@ const REGISTER_OPTIONS: OptionNames<ServiceRegisterOptions> = {
 export class ConnectedService implements StreamingService {
   readonly name: string
   readonly #zk: ZooKeeper
-  readonly #options: Omit<ServiceOptions, 'format' | 'prefetch' | 'preferReachable' | 'transport'>
+  readonly #options: ServiceProviderOptions
   readonly #prefersReachable: boolean
   readonly #paths: ServicePaths
   readonly #registry: ServiceRegistry
@@ -114,11 +116,13 @@ export class ConnectedService implements StreamingService {
       format,
       prefetch = false,
       preferReachable = false,
+      rejectOnFailover = false,
       transport: _transport,
       ...providerOptions
     } = options
     if (typeof prefetch !== 'boolean') throw new UsageError('prefetch must be true or false')
     if (typeof preferReachable !== 'boolean') throw new UsageError('preferReachable must be true or false')
+    if (typeof rejectOnFailover !== 'boolean') throw new UsageError('rejectOnFailover must be true or false')
     if (typeof options.strategy === 'string')
       throw new UsageError('strategy must be a function, such as roundRobin()')
     this.#transport = transportOf(zk, options)
@@ -131,9 +135,11 @@ export class ConnectedService implements StreamingService {
     this.#registry = new ServiceRegistry(zk, basePath, { format })
     this.#paths = { election, instances: path }
     this.#leader = new ServiceLeader(zk, this.#paths, this.name)
-    this.#route = new LeaderRoute(zk, election, this.name)
+    const watchLoss = (address: Address): (() => boolean) =>
+      outsideRequests(() => watchInstanceLoss(address, this.#load(), this.#unready))
+    this.#route = new LeaderRoute(zk, election, this.name, rejectOnFailover ? watchLoss : undefined)
     this.#shardPaths = shardPathsOf(serviceNameOf(path))
-    this.#shardRoute = new ShardRoute(zk, this.#shardPaths, this.name)
+    this.#shardRoute = new ShardRoute(zk, this.#shardPaths, this.name, rejectOnFailover)
     this.#unready = new UnreadyInstances(zk, standInsPath(basePath, this.name), providerOptions)
     this.#problems = new ProblemReporter(zk, path)
     // The first call repeats a load that has failed, and reports its error.

@@ -23,6 +23,11 @@ export interface ServiceOptions extends ServiceProviderOptions, ServiceRegistryO
    */
   readonly preferReachable?: boolean | undefined
   /**
+   * Whether `fetchLeader` and `fetchOwner` stop waiting for a request that is not idempotent, once its leader or owner is lost and
+   * has a successor. The call then rejects with the outcome `unknown`. Default `false`, and `true` with `defaults`.
+   */
+  readonly rejectOnFailover?: boolean | undefined
+  /**
    * `'http'` sends calls with `node:http`, which needs much less CPU time. It bypasses the global `fetch`, with its stubs,
    * dispatcher and proxy. A call with an option that only `fetch` supports still uses `fetch`. Default `'fetch'`, and `'http'` with `defaults`.
    */

@@ -20,6 +20,8 @@ export interface Holder {
   readonly address: Address | undefined
   /** Whether an idempotent request should stop waiting for this holder's response. */
   readonly isReplaced: () => boolean
+  /** Whether a replaced holder has failed, so that no request should wait for it. Set only with `rejectOnFailover`. */
+  readonly isLost?: (() => boolean) | undefined
   /** Lets the response to a read end with this holder. */
   readonly follow?: (response: Response) => Response
 }
@@ -149,14 +151,19 @@ export class TermRoute {
     return this.#zk.state === 'connected' ? obstacle : 'no coordination server can be reached'
   }
 
-  async #attempt(request: ServiceRequest, { address, isReplaced }: Holder): Promise<AttemptResult> {
+  async #attempt(request: ServiceRequest, holder: Holder): Promise<AttemptResult> {
+    const { address, isReplaced, isLost } = holder
     const to = this.#to
     if (address === undefined)
       throw new ServiceUnavailableError(
         `the leader of ${to.path} has no address: it must campaign with the lead method of the service ${to.serviceName}`,
         { outcome: request.deliveries === 0 ? 'not-applied' : 'unknown' },
       )
-    const attempt = await request.send(address, isReplaced)
+    const attempt = await request.send(address, {
+      endsUnsent: () => this.#holder !== undefined && this.#holder !== holder,
+      endsIdempotent: isReplaced,
+      endsOther: isLost && (() => isLost() && isReplaced()),
+    })
     const { response, wasSent } = attempt
     if (response === undefined) {
       request.throwIfAborted()

@@ -23,6 +23,8 @@ export class UnreadyInstances {
   readonly #path: string
   readonly #options: ServiceProviderOptions
   readonly #instances = new Map<string, ServiceInstance>()
+  /** All stand-ins, also those of instances that fail their health check. */
+  readonly #standIns = new Map<string, ServiceInstance>()
   /** The instances whose last delivery has failed. Each outage logs one warning. */
   readonly #failing = new WeakSet<object>()
   readonly #lastDeliveries = new Map<string, Promise<void>>()
@@ -34,6 +36,10 @@ export class UnreadyInstances {
     this.#zk = zk
     this.#path = path
     this.#options = options
+  }
+
+  get standIns(): Iterable<ServiceInstance> {
+    return this.#standIns.values()
   }
 
   has({ id }: ServiceInstance): boolean {
@@ -131,7 +137,7 @@ export class UnreadyInstances {
 
   async #send(instance: ServiceInstance, request: ServiceRequest): Promise<void> {
     const { response, error } = await request
-      .send(instance, () => false)
+      .send(instance)
       .catch((thrown: unknown) => ({ response: undefined, error: thrown }))
     // A cancelled body could interrupt the handler, so read it to its end.
     await response?.arrayBuffer().catch(() => {})
@@ -164,6 +170,8 @@ export class UnreadyInstances {
 
   #update(id: string, instance: ServiceInstance | undefined): void {
     const { tags = [], onlyLeaderWatches = false } = this.#options
+    if (instance === undefined) this.#standIns.delete(id)
+    else this.#standIns.set(id, instance)
     const known = this.#instances.get(id)
     const forget = (): void => void (this.#instances.get(id) === known && this.#instances.delete(id))
     if (instance?.isFallback && instance.status === 'up' && tags.every(tag => instance.tags.includes(tag)))

@@ -23,6 +23,7 @@ export class ShardRoute {
   readonly #zk: ZooKeeper
   readonly #paths: ShardPaths
   readonly #name: string
+  readonly #rejectsOnFailover: boolean
   /** Each shard has its own route, so a shard that moves or fails holds up no other. */
   readonly #entries = new Map<number, Entry>()
   readonly #owners: OwnerWatch
@@ -33,7 +34,8 @@ export class ShardRoute {
   /** After a failure, the next request starts afresh. */
   #isFollowing = false
 
-  constructor(zk: ZooKeeper, paths: ShardPaths, name: string) {
+  constructor(zk: ZooKeeper, paths: ShardPaths, name: string, rejectsOnFailover: boolean = false) {
+    this.#rejectsOnFailover = rejectsOnFailover
     this.#zk = zk
     this.#paths = paths
     this.#name = name
@@ -94,7 +96,12 @@ export class ShardRoute {
     const isLost = this.#losses.watch(owner)
     const follow = (response: Response): Response =>
       endWithOwner(response, this.#zk.platform.clock, () => isReplaced() && isLost())
-    entry.route.setHolder({ address: map.members.get(owner)!.address, isReplaced, follow })
+    entry.route.setHolder({
+      address: map.members.get(owner)!.address,
+      isReplaced,
+      isLost: this.#rejectsOnFailover ? isLost : undefined,
+      follow,
+    })
   }
 
   #keepFollowing(): void {

@@ -31,7 +31,7 @@ function caller(port: number, { isSecure = false, timeoutMs = 30_000 } = {}) {
   const address = { address: '127.0.0.1', port, sslPort: isSecure ? port : null }
   const sender = { clock, fetch, transport: http.send }
   const send = (path = '/') =>
-    new ServiceRequest(sender, path, { method: 'POST' }, { timeoutMs }).send(address, () => false)
+    new ServiceRequest(sender, path, { method: 'POST' }, { timeoutMs }).send(address)
   return { clock, http, send }
 }
 

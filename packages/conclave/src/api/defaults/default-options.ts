@@ -70,6 +70,14 @@ export const DEFAULT_OPTIONS: readonly DefaultOption[] = [
   },
   {
     since: '0.10',
+    calls: ['service'],
+    option: 'rejectOnFailover',
+    value: true,
+    reason:
+      'A POST to a lost leader or shard owner [rejects at the failover](rules/services.md#retries-and-timeouts), instead of waiting for its timeout.',
+  },
+  {
+    since: '0.10',
     calls: ['lead'],
     option: 'preferReady',
     value: true,

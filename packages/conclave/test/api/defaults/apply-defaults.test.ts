@@ -10,6 +10,7 @@ const PINNED = {
     'service: prefetch = true',
     'service: transport = "http", without `fetch`',
     'service: preferReachable = true',
+    'service: rejectOnFailover = true',
     'lead: preferReady = true',
     'serve: preferReachable = true',
     'startAgent: rollback = true, with `command`',
