@@ -27,6 +27,10 @@ const SEGMENT = 'cluster/base/znodes/segment MAX_VALUE_BYTES'
 /** The sources of each row, in the order of its numbers. */
 const ROWS: Readonly<Record<string, readonly Source[]>> = {
   'session timeout': ['client/options sessionTimeoutMs'],
+  'short lease, on three hubs': [
+    'protocol/short-leases SHORT_LEASE_MS',
+    'hub/short-leases/lease-folder MAX_SHORT_LEASES',
+  ],
   'worker lease, with a hub': ['cluster/base/link/lease-messages DEFAULT_LEASE_MS'],
   'grace period, with a hub': ['hub/hub-options DEFAULT_WORKER_TIMEOUT_MS'],
   'lease expiries per task': ['cluster/base/tasks/retry-rules MAX_LAPSES'],
@@ -220,7 +224,7 @@ test.for(documented)('limits - $what', ({ what, limit }) => {
 })
 
 function numbersIn(text: string): number[] {
-  return [...text.matchAll(/\b(\d+(?:,\d{3})*|one(?= hour))(?: (\w+))?/g)].map(
+  return [...text.matchAll(/\b(\d+(?:,\d{3})*(?:\.\d+)?|one(?= hour))(?: (\w+))?/g)].map(
     ([, count, unit = '']) => (count === 'one' ? 1 : Number(count!.replaceAll(',', ''))) * (UNITS[unit] ?? 1),
   )
 }

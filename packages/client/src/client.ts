@@ -99,7 +99,7 @@ export class ZooKeeper extends Operations {
         }),
         this.#session.events.on('unresolvable', error => {
           // There is no server to close the session.
-          void this.detach()
+          void this.#session.detach()
           finish(error)
         }),
       ]
@@ -176,7 +176,7 @@ export class ZooKeeper extends Operations {
    * follower answers even if it has lost its leader.
    *
    * The time of a suspended machine counts, too. With `maxStallMs`, the deadline is at most `maxStallMs` after the last turn
-   * of the event loop.
+   * of the event loop. With a short lease, it is at most 6.5 s after the last heartbeat.
    */
   get sessionDeadlineMs(): number {
     return this.#session.sessionDeadlineMs
@@ -191,6 +191,11 @@ export class ZooKeeper extends Operations {
    */
   proveSession(onChange: () => void = () => {}): () => void {
     return this.#session.deadline.prove(onChange)
+  }
+
+  /** Whether the present session has a short lease. See `ConnectOptions.shortLease`. */
+  get hasShortLease(): boolean {
+    return this.#session.deadline.shortLease?.startMs !== undefined
   }
 
   /** See `ConnectOptions.maxStallMs`. */
@@ -290,8 +295,15 @@ export class ZooKeeper extends Operations {
     return this.#shutdown.runThrough('end').then(() => this.#session.close())
   }
 
-  /** Ends the connection, but not the session. Until it expires, `ConnectOptions.session` can attach to it. */
+  /**
+   * Ends the connection, but not the session. Until it expires, `ConnectOptions.session` can attach to it. Rejects with
+   * `UsageError` if the client has the option `shortLease`.
+   */
   detach(): Promise<void> {
+    if (this.#options.shortLease)
+      return Promise.reject(
+        new UsageError('shortLease excludes detach: a short lease cannot move to another client'),
+      )
     return this.#session.detach()
   }
 

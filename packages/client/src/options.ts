@@ -63,6 +63,13 @@ export interface ConnectOptions {
    * Default `false`, and `true` with `defaults`.
    */
   readonly shedLoad?: boolean | undefined
+  /**
+   * On three hubs, the locks, leaderships and shards of a lost process move after 6.5 s instead of 10 to 14 s. From its first
+   * wait for a right, the session sends two heartbeats per second, and the hubs end it when they stop. At most 100 sessions
+   * get a short lease, and the others keep their session timeout. Other servers ignore the option. It excludes `session` and
+   * `detach`. Default `false`.
+   */
+  readonly shortLease?: boolean | undefined
   /** A prefix for every path, after the chroot of the connect string. Default none. */
   readonly chroot?: string | undefined
   /** The identities of the client. Default none. */
@@ -150,6 +157,7 @@ export function resolveOptions(options: ConnectOptions, target?: ConnectTarget):
     drainTimeoutMs: DRAIN_TIMEOUT_MS,
     closeOnSignal: false,
     shedLoad: false,
+    shortLease: false,
     chroot: '/',
     auth: [],
     acl: OPEN_ACL,
@@ -179,6 +187,11 @@ export function resolveOptions(options: ConnectOptions, target?: ConnectTarget):
     throw new UsageError('closeOnSignal must be true, false or a function')
   }
   if (typeof resolved.shedLoad !== 'boolean') throw new UsageError('shedLoad must be true or false')
+  if (typeof resolved.shortLease !== 'boolean') throw new UsageError('shortLease must be true or false')
+  if (resolved.shortLease && session !== undefined)
+    throw new UsageError(
+      'shortLease excludes the option session: a short lease cannot move to another client',
+    )
   if (tls !== undefined && isHubUrl(target))
     warnOnce(
       'the option tls has no effect with a hub: the key in its URL secures the connection',

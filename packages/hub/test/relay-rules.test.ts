@@ -42,6 +42,16 @@ test('relay - each 64 KiB of a request bring a filler', () => {
   ])
 })
 
+test('relay - the heartbeat of a short lease fits, unless it carries data', () => {
+  const path = '/conclave-short-leases/heartbeat-1-2'
+  const fitting = [-1, 1].map(dataBytes => {
+    const frame = request(OpCode.setData, 100)
+    frame.writeInt32BE(dataBytes, 16 + frame.write(path, frame.writeInt32BE(path.length, 12)))
+    return fits(frame, 'full', true)
+  })
+  expect(fitting).toEqual([true, false])
+})
+
 test('relay - a revocation fits whatever its size', () => {
   const fitting = ['/conclave-hub', '/conclave-hup'].map(path => {
     const frame = request(OpCode.setData, 5_000)

@@ -12,6 +12,7 @@ import type { HubDialer } from '../hub/hub-dialer.ts'
 import type { Proof, ProofHandler, ProofSettings } from '../proof/prover.ts'
 import type { ClientStream } from '../session/connection.ts'
 import type { FromWorker, HeartbeatWorkerData, ToWorker } from './messages.ts'
+import type { SharedShortLease } from './shared-short-lease.ts'
 import { SharedTime } from './shared-time.ts'
 import { StallWatch } from './stall-watch.ts'
 
@@ -179,9 +180,11 @@ class ThreadStream implements ClientStream, Proof {
     this.#post({ type: 'keepAlive', id: this.#id, intervalMs })
   }
 
-  prove(settings: ProofSettings, handler: ProofHandler): Proof {
+  prove({ shortLease: own, ...settings }: ProofSettings, handler: ProofHandler): Proof {
+    // A session with a thread has only shared leases.
+    const shortLease = own && { xid: own.xid, lease: (own.lease as SharedShortLease).data }
     this.#proofHandler = handler
-    this.#post({ type: 'prove', id: this.#id, settings, proven: this.#proven.buffer })
+    this.#post({ type: 'prove', id: this.#id, settings, shortLease, proven: this.#proven.buffer })
     return this
   }
 

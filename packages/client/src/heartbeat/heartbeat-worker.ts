@@ -23,9 +23,10 @@ import {
   type Operation,
 } from '@conclave/protocol'
 import { HubDialer } from '../hub/hub-dialer.ts'
-import { Prover, type ProofChannel } from '../proof/prover.ts'
+import { isProofXid, Prover, type ProofChannel, type ProofSettings } from '../proof/prover.ts'
 import type { FromWorker, HeartbeatWorkerData, ToWorker } from './messages.ts'
-import { processNs, SharedTime } from './shared-time.ts'
+import { SharedShortLease } from './shared-short-lease.ts'
+import { processNs, SharedTime, toNs } from './shared-time.ts'
 
 const port = parentPort!
 const { beat, maxStallMs, maxReplyBytes, hubUrl } = workerData as HeartbeatWorkerData
@@ -34,10 +35,6 @@ const clientBeat = new SharedTime(beat)
 const connections = new Map<number, KeptConnection>()
 /** Its scale is that of `SharedTime`. */
 const clock: Clock = { ...nodeClock, nowMs: () => Number(processNs()) / 1e6 }
-
-function toNs(ms: number): bigint {
-  return BigInt(Math.floor(ms * 1e6))
-}
 
 function tell(message: FromWorker): void {
   port.postMessage(message)
@@ -56,7 +53,7 @@ class KeptConnection implements ProofChannel {
   #untaken = 0
   #timer: Timer | undefined
   #prover: Prover | undefined
-  #isProofWanted = false
+  #proofSettings: ProofSettings | undefined
   /** The client hung at the time of the last ping, and has sent nothing since. */
   #isClientHanging = false
 
@@ -98,12 +95,15 @@ class KeptConnection implements ProofChannel {
       case 'prove':
         return this.#prove(message)
       case 'wantProof':
-        this.#isProofWanted = message.isWanted
+        this.#prover?.want(message.isWanted)
         return this.#updateProver({ isClientHanging: false })
+      case 'destroy':
+        // The prover of the next connection may start before this socket has closed.
+        this.#prover?.close()
+        return this.#stream.destroy()
       case 'pause':
       case 'resume':
       case 'end':
-      case 'destroy':
         return this.#stream[message.type]()
     }
   }
@@ -129,10 +129,14 @@ class KeptConnection implements ProofChannel {
     })
   }
 
-  #prove({ id, settings, proven: buffer }: Extract<ToWorker, { type: 'prove' }>): void {
+  #prove({ id, settings: common, shortLease, proven: buffer }: Extract<ToWorker, { type: 'prove' }>): void {
+    const settings = (this.#proofSettings = {
+      ...common,
+      shortLease: shortLease && { ...shortLease, lease: new SharedShortLease(shortLease.lease, clock) },
+    })
     const proven = new SharedTime(buffer)
     const onProven = (): void => {
-      proven.set(toNs(prover.provenMs))
+      if (prover.provenMs > -Infinity) proven.set(toNs(prover.provenMs))
       tell({ type: 'proven', id, isStandalone: prover.isStandalone })
     }
     const onOverdue = (): void => tell({ type: 'overdue', id, provenNs: proven.ns })
@@ -141,10 +145,9 @@ class KeptConnection implements ProofChannel {
     if (settings.hasCreatedSession) onProven()
   }
 
-  /** The requests of a proof keep the session alive, like pings. */
   #updateProver({ isClientHanging }: { readonly isClientHanging: boolean }): void {
     this.#isClientHanging = isClientHanging
-    this.#prover?.want(this.#isProofWanted && !isClientHanging)
+    this.#prover?.pause(isClientHanging)
   }
 
   #lookForOwnReplies(bytes: Buffer): void {
@@ -152,10 +155,10 @@ class KeptConnection implements ProofChannel {
       this.#decoder.push(bytes, (buffer, start, end) => {
         const xid = end - start < 4 ? 0 : buffer.readInt32BE(start)
         if (xid === SpecialXid.ping) return this.#onPingReply()
-        if (xid !== this.#prover?.xid) return
+        if (!isProofXid(xid, this.#proofSettings)) return
         const reader = new JuteReader(buffer, start, end)
         const { zxid, errorCode } = ReplyHeader.read(reader)
-        this.#prover.onReply(zxid, errorCode, reader)
+        this.#prover!.onReply(xid, zxid, errorCode, reader)
       })
     } catch {
       // The client gets the same bytes and reports the error.

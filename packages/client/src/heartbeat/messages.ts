@@ -1,5 +1,6 @@
 import type { Endpoint, TlsOptions } from '@conclave/core'
 import type { ProofSettings } from '../proof/prover.ts'
+import type { SharedShortLeaseData } from './shared-short-lease.ts'
 
 /** The start data of the thread. */
 export interface HeartbeatWorkerData {
@@ -27,7 +28,8 @@ export type ToWorker =
   | {
       readonly type: 'prove'
       readonly id: number
-      readonly settings: ProofSettings
+      readonly settings: Omit<ProofSettings, 'shortLease'>
+      readonly shortLease: { readonly lease: SharedShortLeaseData; readonly xid: number } | undefined
       readonly proven: SharedArrayBuffer
     }
   | { readonly type: 'wantProof'; readonly id: number; readonly isWanted: boolean }

@@ -28,8 +28,13 @@ export class SharedTime {
   on(clock: Clock): number {
     // Keep this order. A delay between the two readings makes the result earlier, which is safe.
     const nowMs = clock.nowMs()
-    return this.ns === 0n ? -Infinity : nowMs - this.ageMs
+    const { ns } = this
+    return ns === 0n ? -Infinity : nowMs - Number(processNs() - ns) / 1e6
   }
+}
+
+export function toNs(ms: number): bigint {
+  return BigInt(Math.floor(ms * 1e6))
 }
 
 /** A monotonic clock in nanoseconds. Unlike `performance.now`, it is the same in all threads of a process. */

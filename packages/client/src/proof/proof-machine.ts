@@ -107,6 +107,11 @@ export class ProofMachine implements Machine<ProofEvent, ProofEffect> {
     return this.#server === 'standalone'
   }
 
+  /** `false` until the server has shown that it is not standalone. */
+  get isEnsemble(): boolean {
+    return this.#server === 'ensemble'
+  }
+
   get wakeAtMs(): number | undefined {
     if (!this.#isWanted || this.isStandalone) return undefined
     if (this.#inFlight !== undefined) return this.#overdueAtMs(this.#inFlight)

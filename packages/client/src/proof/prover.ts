@@ -1,5 +1,5 @@
 import { MachineRunner, type Clock } from '@conclave/core'
-import { ErrorCode, exists, multi, sync, type JuteReader, type Operation } from '@conclave/protocol'
+import { ErrorCode, exists, multi, sync, type JuteReader } from '@conclave/protocol'
 import { CONFIG_PATH } from '../requests/calls.ts'
 import {
   ProofMachine,
@@ -8,6 +8,7 @@ import {
   type ProofEvent,
   type ProofRequest,
 } from './proof-machine.ts'
+import { ShortLeaseKeeper, type RequestChannel, type ShortLeaseSettings } from './short-lease-keeper.ts'
 
 /** The proof of a session on one connection. It runs in the thread that owns the socket. */
 export interface Proof {
@@ -26,21 +27,28 @@ export interface ProofSettings {
   readonly hasCreatedSession: boolean
   /** The xid of the proof's requests. No other request has it. */
   readonly xid: number
+  /** Present if the client has the option `shortLease`. */
+  readonly shortLease?: ShortLeaseSettings | undefined
 }
 
 export interface ProofHandler {
+  /** The proof or the short lease has changed. */
   onProven(): void
   /** The server has left a request of the proof unanswered for too long. */
   onOverdue(): void
 }
 
+/** Whether a reply with this xid belongs to the prover with these settings. */
+export function isProofXid(xid: number, settings: ProofSettings | undefined): boolean {
+  return settings !== undefined && (xid === settings.xid || xid === settings.shortLease?.xid)
+}
+
 /** What a prover needs of its connection. */
-export interface ProofChannel {
+export interface ProofChannel extends RequestChannel {
   /** When the client sent the handshake. */
   readonly greetedMs: number
   /** When the last data arrived. */
   readonly heardMs: number
-  sendSpecial<Request>(xid: number, operation: Operation<Request, unknown>, request: Request): void
 }
 
 /** A check with one of these results has passed the leader's check of the session, and a quorum has logged it. */
@@ -48,7 +56,8 @@ const COMMITTED: readonly number[] = [ErrorCode.noNode, ErrorCode.noAuth]
 
 /** Sends the requests that a proof machine asks for, and reads their replies. */
 export class Prover implements Proof {
-  readonly xid: number
+  readonly #xid: number
+  readonly #keeper: ShortLeaseKeeper | undefined
   readonly #channel: ProofChannel
   readonly #clock: Clock
   readonly #machine: ProofMachine
@@ -58,9 +67,11 @@ export class Prover implements Proof {
   #nextSampleMs = -Infinity
   #inFlight: { readonly request: ProofRequest; readonly sentMs: number } | undefined
   #answeredMs = -Infinity
+  #isWanted = false
+  #isPaused = false
 
   constructor(channel: ProofChannel, clock: Clock, settings: ProofSettings, handler: ProofHandler) {
-    this.xid = settings.xid
+    this.#xid = settings.xid
     this.#channel = channel
     this.#clock = clock
     this.#sampleMs = settings.timeoutMs * SAMPLE_PART
@@ -73,6 +84,9 @@ export class Prover implements Proof {
       },
       wakeEvent: () => ({ type: 'wake', heardMs: channel.heardMs }),
     })
+    const { shortLease } = settings
+    this.#keeper = shortLease && new ShortLeaseKeeper(channel, clock, shortLease, () => handler.onProven())
+    if (this.#keeper?.hasLease === true) this.#tellMachines()
   }
 
   get provenMs(): number {
@@ -89,7 +103,14 @@ export class Prover implements Proof {
   }
 
   want(isWanted: boolean): void {
-    this.#runner.step({ type: 'wanted', isWanted })
+    this.#isWanted = isWanted
+    this.#tellMachines()
+  }
+
+  /** While it is paused, the prover sends nothing, because its requests keep the session alive. */
+  pause(isPaused: boolean): void {
+    this.#isPaused = isPaused
+    this.#tellMachines()
   }
 
   /** The server has answered a ping or a request that the client sent at this time. */
@@ -99,8 +120,12 @@ export class Prover implements Proof {
     this.#runner.step({ type: 'answered', sentMs })
   }
 
-  /** The reply with the prover's `xid`. Throws `ProtocolError` if it cannot be read. */
-  onReply(zxid: bigint, errorCode: number, reader: JuteReader): void {
+  /** A reply for which `isProofXid` holds. Throws `ProtocolError` if it cannot be read. */
+  onReply(xid: number, zxid: bigint, errorCode: number, reader: JuteReader): void {
+    if (xid === this.#keeper?.xid) {
+      this.#keeper.onReply(errorCode, reader)
+      return this.#tellMachines()
+    }
     if (this.#inFlight === undefined) return
     const { request, sentMs } = this.#inFlight
     this.#answeredMs = sentMs
@@ -108,6 +133,7 @@ export class Prover implements Proof {
     if (request === 'read') {
       const isStandalone = errorCode === 0 && showsStandalone(zxid, reader)
       this.#runner.step({ type: 'identified', isStandalone })
+      if (this.#keeper !== undefined) this.#tellMachines()
     } else {
       const hasSucceeded = errorCode === 0 && (request === 'sync' || showsCommit(reader))
       this.#runner.step({ type: hasSucceeded ? 'succeeded' : 'failed' })
@@ -116,14 +142,22 @@ export class Prover implements Proof {
 
   close(): void {
     this.#runner.close()
+    this.#keeper?.close()
+  }
+
+  /** A short lease keeps the proof running even without contenders, because only the proof leaves a silent server in time. */
+  #tellMachines(): void {
+    this.#keeper?.want(this.#isWanted && this.#machine.isEnsemble, this.#isPaused)
+    const isWanted = (this.#isWanted || this.#keeper?.hasLease === true) && !this.#isPaused
+    this.#runner.step({ type: 'wanted', isWanted })
   }
 
   #send(request: ProofRequest): void {
     const path = CONFIG_PATH
     this.#inFlight = { request, sentMs: this.#clock.nowMs() }
-    if (request === 'read') this.#channel.sendSpecial(this.xid, exists, { path, watch: false })
-    else if (request === 'sync') this.#channel.sendSpecial(this.xid, sync, { path })
-    else this.#channel.sendSpecial(this.xid, multi, { ops: [{ op: 'check', path, version: -1 }] })
+    if (request === 'read') this.#channel.sendSpecial(this.#xid, exists, { path, watch: false })
+    else if (request === 'sync') this.#channel.sendSpecial(this.#xid, sync, { path })
+    else this.#channel.sendSpecial(this.#xid, multi, { ops: [{ op: 'check', path, version: -1 }] })
   }
 }
 

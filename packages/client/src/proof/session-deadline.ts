@@ -1,9 +1,14 @@
 import type { Clock, Timer } from '@conclave/core'
+import { SHORT_LEASE_MS, SHORT_LEASE_RENEWAL_MS } from '@conclave/protocol'
 import type { Proof } from './prover.ts'
+import type { ShortLease } from './short-lease-keeper.ts'
 import { Suspensions } from './suspensions.ts'
 
 /** Timers do not count the time of a suspension. This is how soon after it the users of the proof are called. */
 const LOOK_MS = 500
+
+/** A lease ends before `sessionDeadlineMs` by this fraction of the session timeout, or of a shorter limit. @internal */
+export const LEASE_MARGIN_PART = 0.1
 
 /** What the deadline needs of an established connection. */
 interface Answering {
@@ -13,6 +18,8 @@ interface Answering {
 
 /** Knows until when a session is safe from expiry, across its connections. */
 export class SessionDeadline {
+  /** That of the present session, if the client has the option `shortLease`. */
+  shortLease: ShortLease | undefined
   readonly #clock: Clock
   readonly #suspensions: Suspensions
   /** One callback for each user of the proof. */
@@ -33,7 +40,13 @@ export class SessionDeadline {
   /** See `ZooKeeper.sessionDeadlineMs`. */
   get deadlineMs(): number {
     const sinceMs = this.#users.size === 0 ? this.#lastAnsweredMs : this.#lastProvenMs
-    return sinceMs + this.#timeoutMs - this.#suspensions.since(sinceMs)
+    const expiryMs = sinceMs + this.#timeoutMs - this.#suspensions.since(sinceMs)
+    const startMs = this.shortLease?.startMs
+    if (startMs === undefined) return expiryMs
+    // The start can derive from a write that was sent one interval earlier, and a suspension since then counts.
+    const closeMs = startMs + SHORT_LEASE_MS - this.#suspensions.since(startMs - SHORT_LEASE_RENEWAL_MS)
+    // A short lease has a smaller margin. The expiry keeps its whole margin, because it covers the drift of a longer time.
+    return Math.min(closeMs, expiryMs - LEASE_MARGIN_PART * Math.max(0, this.#timeoutMs - SHORT_LEASE_MS))
   }
 
   get #lastAnsweredMs(): number {

@@ -10,7 +10,7 @@ import {
   WatcherEvent,
   type Operation,
 } from '@conclave/protocol'
-import { Prover, type Proof, type ProofHandler, type ProofSettings } from '../proof/prover.ts'
+import { isProofXid, Prover, type Proof, type ProofHandler, type ProofSettings } from '../proof/prover.ts'
 import type { Activity } from './session-machine.ts'
 
 /** The events of a connection, in the order of the wire. */
@@ -110,7 +110,7 @@ export class Connection {
   readonly #pingsMs: number[] = []
   #greetedMs = 0
   #pingZxid: bigint | undefined
-  #proofXid: number | undefined
+  #proofSettings: ProofSettings | undefined
   /** `undefined` if the stream proves the session. */
   #prover: Prover | undefined
   /** Frames that wait for the callbacks of earlier frames. `undefined` if none wait. */
@@ -236,7 +236,7 @@ export class Connection {
 
   /** Begins the proof of the session. Call it once, when the server accepts requests. */
   prove(settings: ProofSettings, handler: ProofHandler): Proof {
-    this.#proofXid = settings.xid
+    this.#proofSettings = settings
     if (this.#stream.prove !== undefined) return this.#stream.prove(settings, handler)
     return (this.#prover = new Prover(this, this.#clock, settings, handler))
   }
@@ -398,9 +398,6 @@ export class Connection {
         this.#pingZxid = zxid
         this.markAnswered(this.#pingsMs.shift() ?? this.#answeredMs)
         return
-      case this.#proofXid:
-        this.#prover?.onReply(zxid, errorCode, reader)
-        return
       case SpecialXid.auth:
         this.#handler.onAuthReply(errorCode)
         return
@@ -411,7 +408,8 @@ export class Connection {
         this.#handler.onWatchesReply(errorCode)
         return
       default:
-        this.#handler.onReply(xid, zxid, errorCode, reader)
+        if (isProofXid(xid, this.#proofSettings)) this.#prover?.onReply(xid, zxid, errorCode, reader)
+        else this.#handler.onReply(xid, zxid, errorCode, reader)
     }
   }
 }

@@ -11,7 +11,7 @@ import {
   type Clock,
   type Endpoint,
 } from '@conclave/core'
-import { ErrorCode, ProtocolError, type ConnectResponse } from '@conclave/protocol'
+import { ErrorCode, heartbeatPrefixOf, ProtocolError, type ConnectResponse } from '@conclave/protocol'
 import { isHubMismatch } from '../hub/handshake.ts'
 import { hubOf } from '../hub/hub-dialer.ts'
 import { TURNED_AWAY } from '../hub/refusals.ts'
@@ -22,10 +22,12 @@ import { Connection, type ConnectionHandler } from './connection.ts'
 import type { StateChange } from './connection-state.ts'
 import { ClientClosedError, ConnectionLossError, SessionExpiredError, type ErrorContext } from '../errors.ts'
 import { HeartbeatThread } from '../heartbeat/heartbeat-thread.ts'
+import { SharedShortLease } from '../heartbeat/shared-short-lease.ts'
 import type { HostProvider } from './host-provider.ts'
 import { stateChannel } from '../metrics.ts'
 import type { AuthInfo, ResolvedOptions } from '../options.ts'
 import { SessionDeadline } from '../proof/session-deadline.ts'
+import type { ShortLease } from '../proof/short-lease-keeper.ts'
 import { ReadWriteSearch } from './read-write-search.ts'
 import { RequestPipeline } from '../requests/request-pipeline.ts'
 import { AuthFailedError } from '../server-errors.ts'
@@ -373,9 +375,18 @@ export class Session {
     this.#isTurnedAway = false
     this.#localAddress = connection.localAddress
     const { negotiatedTimeoutMs } = this.#machine.session!
+    if (this.#options.shortLease && this.#createsSession) this.deadline.shortLease = this.#newShortLease()
     this.deadline.onEstablished(connection, negotiatedTimeoutMs)
     connection.keepAlive(negotiatedTimeoutMs * KEEP_ALIVE_PART)
     if (this.#authentication.begin(connection)) this.#admit(connection)
+  }
+
+  #newShortLease(): ShortLease {
+    const { random } = this.#options.platform
+    const name =
+      heartbeatPrefixOf(this.#machine.session!.sessionId) + Buffer.from(random.bytes(8)).toString('hex')
+    const lease = { name, choice: random.float(), startMs: undefined }
+    return this.#thread === undefined ? lease : new SharedShortLease(lease, this.#clock)
   }
 
   /** The server has accepted SASL. Send the identities, the watches and all waiting requests. */
@@ -390,10 +401,13 @@ export class Session {
 
   #prove(connection: Connection): void {
     const attempt = this.#attempt
+    const xid = FIRST_PROOF_XID - (attempt % PROOF_XIDS)
+    const lease = this.deadline.shortLease
     const settings = {
       timeoutMs: this.#machine.session!.negotiatedTimeoutMs,
       hasCreatedSession: this.#createsSession,
-      xid: FIRST_PROOF_XID - (attempt % PROOF_XIDS),
+      xid,
+      shortLease: lease && { lease, xid: xid - PROOF_XIDS },
     }
     const proof = connection.prove(settings, {
       onProven: () => this.deadline.callUsers(),

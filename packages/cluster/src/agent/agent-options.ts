@@ -126,6 +126,7 @@ const OPTIONS: OptionNames<AgentOptions & CommandAgentOptions> = {
   tls: true,
   maxStallMs: true,
   shedLoad: true,
+  shortLease: true,
   waitForRestart: true,
 }
 

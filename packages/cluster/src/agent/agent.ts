@@ -203,7 +203,7 @@ export class Agent {
   async #join(signal: AbortSignal): Promise<void> {
     const { connect, name, outageMs, startOffline } = this.#options
     const connecting = ZooKeeper.connect(connect, {
-      ...sessionOptions(this.#options),
+      ...sessionOptions({ ...this.#options, shortLease: undefined }),
       establishTimeoutMs: startOffline ? Infinity : outageMs,
       // Without a logger, the client's warnings go to the process.
       logger: this.#options.logger && this.#logger,

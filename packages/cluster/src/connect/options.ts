@@ -30,10 +30,10 @@ import { checkValueStore, type ValueStore } from '../storage/values/value-store.
  */
 export const CLOSE_TIMEOUT_MS = 1_000
 
-/** The options for a connection to a cluster's servers. `sasl`, `tls`, `maxStallMs`, `shedLoad` and `waitForRestart` are options of the client. */
+/** The options for a connection to a cluster's servers. `sasl`, `tls`, `maxStallMs`, `shedLoad`, `shortLease` and `waitForRestart` are options of the client. */
 export interface ClusterOptions extends Pick<
   ConnectOptions,
-  'sasl' | 'tls' | 'maxStallMs' | 'shedLoad' | 'waitForRestart'
+  'sasl' | 'tls' | 'maxStallMs' | 'shedLoad' | 'shortLease' | 'waitForRestart'
 > {
   /** The `conclave://` URL of a hub, or the ZooKeeper servers, `host:port,host:port/chroot`, or an object that finds them. */
   readonly connect: ConnectTarget
@@ -107,6 +107,7 @@ const SESSION_OPTIONS = [
   'tls',
   'maxStallMs',
   'shedLoad',
+  'shortLease',
   'waitForRestart',
   'logger',
   'platform',

@@ -3,7 +3,7 @@
 
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
-import { askServer, type ZooKeeper } from '@conclave/client'
+import { askServer, closeSession, ZooKeeper } from '@conclave/client'
 import {
   codeOf,
   deferred,
@@ -16,15 +16,18 @@ import {
   type Endpoint,
   type Listener,
 } from '@conclave/core'
-import type { Fullness } from '@conclave/server'
+import { apachePassword, type Fullness } from '@conclave/server'
 import { changeAccess, readAccess } from '../access/stored-access.ts'
 import type { HubSettings } from '../hub-options.ts'
 import { DiskReserve } from '../server/disk-reserve.ts'
 import type { HubServer } from '../server/hub-server.ts'
 import { memoryClient } from '../server/memory-client.ts'
+import { superuserOf } from '../server/superuser.ts'
+import { LeaseExpiry } from '../short-leases/lease-expiry.ts'
+import { MAX_SHORT_LEASES } from '../short-leases/lease-folder.ts'
 import { CreatorAcls } from './creator-acls.ts'
-import type { HubEnsemble } from './hub-ensemble.ts'
-import { QuorumWatch } from './quorum-watch.ts'
+import type { HubEnsemble, ServerSupervisor } from './hub-ensemble.ts'
+import { EAGER_SESSION, QuorumWatch } from './quorum-watch.ts'
 import { fits, fullnessOf } from './relay-rules.ts'
 import { Relay } from './relay.ts'
 
@@ -52,6 +55,8 @@ export class EnsembleServer implements HubServer {
   readonly #reserve: DiskReserve | undefined
   #watch: QuorumWatch | undefined
   #socket: Listener | undefined
+  /** Absent for servers that others run. */
+  #shortLeases: { readonly zk: ZooKeeper; readonly expiry: LeaseExpiry } | undefined
   #sessionKey: string | undefined
   #fullness: Fullness = 'roomy'
   #gauged = { atMs: -Infinity, bytesSince: 0 }
@@ -101,7 +106,8 @@ export class EnsembleServer implements HubServer {
       { tls, auth, sasl: supervisor?.login ?? sasl, signal, ...waiting },
       {
         isServerDown: () => supervisor?.isDown === true,
-        onQuorum: () => {
+        onQuorum: tookMs => {
+          this.#shortLeases?.expiry.onProbed(tookMs)
           if (this.#sessionKey !== undefined) supervisor?.onQuorum()
           if (nodeClock.nowMs() >= this.#gauged.atMs + GAUGE.everyMs) void this.#gauge()
         },
@@ -126,6 +132,7 @@ export class EnsembleServer implements HubServer {
       this.#sessionKey = (
         await changeAccess(zk, record => ({ ...record, sessionKey: record.sessionKey ?? made }))
       ).sessionKey
+      await this.#expireShortLeases(this.#ensemble.supervisor)
     }
     // File permissions do not protect sockets on Windows.
     if (process.platform !== 'win32')
@@ -140,8 +147,29 @@ export class EnsembleServer implements HubServer {
 
   async close(): Promise<void> {
     for (const relay of this.#relays.keys()) relay.destroy()
+    this.#shortLeases?.expiry.close()
+    // Its session has no znodes, so it can expire.
+    await this.#shortLeases?.zk.detach()
     await Promise.all([this.#socket?.close(), this.#watch?.close(), this.#reserve?.close()])
     await this.#ensemble.supervisor?.close()
+  }
+
+  /** These clients bypass the relay, so the passwords of sessions are those of Apache. */
+  async #expireShortLeases({ login }: ServerSupervisor): Promise<void> {
+    const { connect, tls } = this.#ensemble
+    const way = { tls, sasl: login }
+    const auth = [superuserOf(login.password)]
+    const zk = await ZooKeeper.connect(connect, { ...way, ...EAGER_SESSION, auth, waitForServer: false })
+    const expiry = new LeaseExpiry({
+      zk,
+      logger: this.#settings.logger,
+      permits: MAX_SHORT_LEASES,
+      hasQuorum: () => this.hasQuorum,
+      closeSession: (sessionId, signal) =>
+        closeSession(connect, { sessionId, sessionPassword: apachePassword(sessionId) }, { ...way, signal }),
+    })
+    this.#shortLeases = { zk, expiry }
+    expiry.start()
   }
 
   /** The connection waits for a server. A refusal would only raise the backoff of its client. */

@@ -9,9 +9,16 @@ const MAX_STALL_MS = 4_000
 const ASKED_SESSION_MS = 800
 const CONNECT_MS = 3_000
 
+/** The options of a client that must be back as soon as its server is. */
+export const EAGER_SESSION: ConnectOptions = {
+  sessionTimeoutMs: ASKED_SESSION_MS,
+  connectTimeoutMs: CONNECT_MS,
+}
+
 export interface QuorumListener {
   readonly isServerDown: () => boolean
-  readonly onQuorum: () => void
+  /** A write has succeeded after this time. */
+  readonly onQuorum: (tookMs: number) => void
 }
 
 /** Knows whether a hub reaches a majority of its servers. It alone polls for a server, and all other connections wait for it. */
@@ -37,8 +44,7 @@ export class QuorumWatch {
     options: ConnectOptions,
     listener: QuorumListener,
   ): Promise<QuorumWatch> {
-    const times = { sessionTimeoutMs: ASKED_SESSION_MS, connectTimeoutMs: CONNECT_MS }
-    return new QuorumWatch(await ZooKeeper.connect(connect, { ...options, ...times }), listener)
+    return new QuorumWatch(await ZooKeeper.connect(connect, { ...options, ...EAGER_SESSION }), listener)
   }
 
   get firstQuorum(): Promise<void> {
@@ -61,12 +67,13 @@ export class QuorumWatch {
   async #ask(): Promise<void> {
     if (this.#isAsking || this.zk.state !== 'connected') return
     this.#isAsking = true
+    const sentMs = nodeClock.nowMs()
     const code = await this.zk.delete(ABSENT_PATH).catch(codeOf)
     this.#isAsking = false
     if (code !== 'NO_NODE') return
     this.#stalledMs = 0
     this.hasQuorum = true
     this.#first.resolve()
-    this.#listener.onQuorum()
+    this.#listener.onQuorum(nodeClock.nowMs() - sentMs)
   }
 }

@@ -2,7 +2,7 @@
 
 import { createHmac } from 'node:crypto'
 import { HUB_ACCESS_PATH } from '@conclave/cluster'
-import { JuteReader, MultiRequest, OpCode } from '@conclave/protocol'
+import { isHeartbeatPath, JuteReader, MultiRequest, OpCode } from '@conclave/protocol'
 import type { Fullness } from '@conclave/server'
 import { SMALL_WRITE_BYTES } from '../server/room-rules.ts'
 
@@ -23,7 +23,7 @@ export function fullnessOf(figures: string, znodeBytes: number): Fullness | unde
   return bytes <= znodeBytes ? 'roomy' : bytes <= LEADER_RESERVE * znodeBytes ? 'nearly' : 'full'
 }
 
-/** Reads, deletes and changes of the secrets always fit. Throws `ProtocolError`. */
+/** Reads, deletes, heartbeats of short leases and changes of the secrets always fit. Throws `ProtocolError`. */
 export function fits(request: Buffer, fullness: Fullness, isApplication: boolean): boolean {
   if (fullness === 'roomy' || (fullness === 'nearly' && !isApplication)) return true
   return growthOf(request) <= (fullness === 'full' && isApplication ? 0 : SMALL_WRITE_BYTES)
@@ -41,7 +41,10 @@ const GROWING: readonly number[] = [
 function growthOf(request: Buffer): number {
   const reader = new JuteReader(request, 8, request.length)
   const opCode = reader.int32()
-  if (opCode === OpCode.setData && reader.string() === HUB_ACCESS_PATH) return 0
+  if (opCode === OpCode.setData) {
+    const path = reader.string()
+    if (path === HUB_ACCESS_PATH || (isHeartbeatPath(path) && reader.int32() <= 0)) return 0
+  }
   if (opCode !== OpCode.multi) return GROWING.includes(opCode) ? request.length : 0
   const { ops } = MultiRequest.read(reader)
   return ops.reduce((sum, op) => sum + ('data' in op ? op.path.length + (op.data?.length ?? 0) : 0), 0)

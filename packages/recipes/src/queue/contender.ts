@@ -1,6 +1,7 @@
 import {
   ClientClosedError,
   isTransient,
+  LEASE_MARGIN_PART,
   NoNodeError,
   type Data,
   type Stat,
@@ -8,7 +9,7 @@ import {
   type ZooKeeper,
 } from '@conclave/client'
 import { Backoff, codeOf, deferred, MachineRunner } from '@conclave/core'
-import { baseName, childPath } from '@conclave/protocol'
+import { baseName, childPath, SHORT_LEASE_MS } from '@conclave/protocol'
 import { awaitBriefly, awaitCleanUp } from '../clean-up.ts'
 import { DEPRECATED_LEASE_MEMBERS, notifyLateListeners } from '../deprecated.ts'
 import { LeaseEndedError } from '../errors.ts'
@@ -26,9 +27,6 @@ import {
 } from './contender-machine.ts'
 import { hasSpentNumber, type EntryRule } from './contenders.ts'
 import { renumber } from './renumber.ts'
-
-/** A lease ends before `sessionDeadlineMs` by this fraction of the session timeout, or of a shorter `maxStallMs`. */
-const MARGIN_PART = 0.1
 
 /**
  * The znode whose creation wakes the waiting contenders of a session, for a hand-over. It never exists longer than one
@@ -119,7 +117,10 @@ export class Contender {
       takesOffice,
       // The machine needs the margin only in a session, and there may be none yet.
       get marginMs() {
-        return Math.min(zk.session.negotiatedTimeoutMs, zk.maxStallMs ?? Infinity) * MARGIN_PART
+        const shortMs = zk.hasShortLease ? SHORT_LEASE_MS : Infinity
+        return (
+          Math.min(zk.session.negotiatedTimeoutMs, zk.maxStallMs ?? Infinity, shortMs) * LEASE_MARGIN_PART
+        )
       },
     })
     this.#runner = new MachineRunner(this.#machine, zk.platform.clock, {

@@ -8,6 +8,8 @@ const MASK = (1n << 48n) - 1n
 /**
  * The password that Apache ZooKeeper gives to a session. It consists of 16 bytes that depend only on the
  * session id, so everybody who knows the id can calculate it.
+ *
+ * @internal
  */
 export function apachePassword(sessionId: bigint): Buffer {
   const password = Buffer.alloc(16)

@@ -31,7 +31,7 @@ import {
 import { gapsOf } from './gaps.ts'
 import { oldIdsIn } from './old-ids.ts'
 import { SavedCluster } from './saved-cluster.ts'
-import { isTreeZnode, type TreeZnode } from './trees/tree-znode.ts'
+import { isShortLeasePath, isTreeZnode, type TreeZnode } from './trees/tree-znode.ts'
 
 /** Servers can be set to accept znodes above 1 MB. A damaged length must not exhaust the memory. */
 const MAX_RECORD_BYTES = 64 * 1024 * 1024
@@ -158,6 +158,7 @@ export class BackupReader implements BackupFile, AsyncDisposable {
       else if (head.type === 'value') this.values.set(head.name, chunks.splice(0))
       else if (head.type === 'object') this.objects.set(head.name, extent)
       else if (head.type === 'end') moment = head
+      else if (head.znode !== undefined && isShortLeasePath(head.znode.path)) continue
       else if (head.znode !== undefined) this.trees.set(head.znode.path, { ...head.znode, ...extent })
       else if (head.isFirst) chunks = [extent]
       else chunks.push(extent)

@@ -7,7 +7,7 @@ import { listPaths } from '../../../base/znodes/requests.ts'
 import { untilAnswered } from '../../../base/znodes/until-answered.ts'
 import { backupFailed } from '../backup-records.ts'
 import { isConsulLog } from './consul-store.ts'
-import { digestOf, isReserved, type TreeZnode } from './tree-znode.ts'
+import { digestOf, isReserved, isShortLeasePath, type TreeZnode } from './tree-znode.ts'
 
 /** Each reply can have 1 MB. */
 const READS_IN_FLIGHT = 32
@@ -43,9 +43,9 @@ export async function* readTrees(zk: ZooKeeper, signal: AbortSignal | undefined)
     }
 }
 
-/** The problems of services describe running processes, so not even their folders are saved. */
+/** The problems of services describe running processes, and so do short leases. Not even their folders are saved. */
 function isBackedUp(path: string): boolean {
-  return !isReserved(path) && path !== SERVICE_PROBLEMS_ROOT
+  return !isReserved(path) && path !== SERVICE_PROBLEMS_ROOT && !isShortLeasePath(path)
 }
 
 async function readZnode(zk: ZooKeeper, path: string): Promise<FoundZnode> {

@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto'
 import type { MultiResult, TransactionOp, ZooKeeper } from '@conclave/client'
 import { isCount, isRecord } from '@conclave/core'
-import { parentPath, pathProblem, type Acl } from '@conclave/protocol'
+import { parentPath, pathProblem, SHORT_LEASES_PATH, type Acl } from '@conclave/protocol'
 import { HISTORY_ROOT, isTtlLock } from '@conclave/recipes'
 import { CLUSTERS_PATH, HUB_ACCESS_PATH } from '../../../base/znodes/layout.ts'
 
@@ -57,6 +57,11 @@ export function treeOf(path: string): string {
 /** Whether the path belongs to the clusters, the hub or the servers. */
 export function isReserved(path: string): boolean {
   return RESERVED.includes(`/${path.split('/')[1]}`)
+}
+
+/** Hubs create these znodes themselves. They are not reserved, because the backup of a 0.9.0 hub can contain them. */
+export function isShortLeasePath(path: string): boolean {
+  return treeOf(path) === SHORT_LEASES_PATH
 }
 
 /** The paths of the locks with a time to live. A znode with such a name is no lock if it has data, or a child besides the holder. */
