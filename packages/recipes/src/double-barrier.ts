@@ -3,11 +3,17 @@ import { assert, checkOptions, codeOf, UsageError, uuid } from '@conclave/core'
 import { childPath, type Stat } from '@conclave/protocol'
 import { ensureContainer } from './ensure-container.ts'
 import { guaranteedDelete } from './guaranteed-delete.ts'
+import { listShared, oncePerList } from './shared-listing.ts'
 import { until } from './until.ts'
 import { limited, limitedCall, WAIT_OPTIONS, type WaitOptions } from './wait.ts'
 
 /** The znode that lets all members start. Apache Curator and kazoo use the same name. */
 const READY = 'ready'
+
+/** The members among the children, sorted by name. */
+const membersOf = oncePerList(
+  (children): ReadonlySet<string> => new Set(children.filter(name => name !== READY).sort()),
+)
 
 /**
  * A barrier at which `count` members start together and end together. It can be used again and again.
@@ -97,8 +103,7 @@ export class DoubleBarrier {
     if (!(await this.#createOwn(signal))) return true
     const ready = childPath(this.#path, READY)
     if ((await this.#zk.exists(ready, { watch, signal })) !== null) return true
-    const members = (await this.#list(signal)).children.filter(name => name !== READY)
-    if (members.length < this.#count) return undefined
+    if (membersOf((await this.#list(signal)).children).size < this.#count) return undefined
     const start = [
       { op: 'create', path: ready },
       { op: 'setData', path: this.#path, data: null },
@@ -142,19 +147,19 @@ export class DoubleBarrier {
     if (own === undefined) throw new UsageError(`this member has not entered ${this.#path}`)
     this.#member = undefined
     /** The members of this use of the barrier. A fast member may already have entered for the next use. */
-    let members: readonly string[] | undefined
+    let members: ReadonlySet<string> | undefined
     let version: number | undefined
     try {
       await limited(this.#zk.platform.clock, `leaving ${this.#path}`, options, signal =>
         until(this.#zk, signal, async watch => {
           const listing = await this.#list(signal)
-          const children = listing.children.filter(name => name !== READY).sort()
+          const children = membersOf(listing.children)
           // The session has ended since `enter`, so the others do not wait for this member.
-          const isOut = this.#sessionId !== this.#zk.session.sessionId || !children.includes(own)
+          const isOut = this.#sessionId !== this.#zk.session.sessionId || !children.has(own)
           if (members === undefined && isOut) return true
           members ??= children
           version ??= listing.version
-          const present = children.filter(name => members!.includes(name))
+          const present = [...children].filter(name => members!.has(name))
           return this.#tryLeave(own, { children: present, version }, watch, signal)
         }),
       )
@@ -191,7 +196,7 @@ export class DoubleBarrier {
 
   async #list(signal: AbortSignal, watch?: Watcher): Promise<Listing> {
     try {
-      const { children, stat } = await this.#zk.getChildren(this.#path, { signal, watch })
+      const { children, stat } = await listShared(this.#zk, this.#path, { signal, watch })
       return { children, version: stat.version }
     } catch (error) {
       if (error instanceof NoNodeError) return { children: [], version: 0 }

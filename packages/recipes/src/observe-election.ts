@@ -4,6 +4,7 @@ import { isKeptPlace } from './election-rule.ts'
 import { fencingTokenOf } from './fencing-tokens.ts'
 import { follow } from './follow.ts'
 import { inOrder } from './queue/contenders.ts'
+import { listShared } from './shared-listing.ts'
 
 /** A leader in office. */
 export interface Leader {
@@ -97,7 +98,7 @@ async function readLeader(
 ): Promise<Leader | null | 'again'> {
   const { signal } = options
   try {
-    const listed = await zk.getChildren(electionPath, { signal })
+    const listed = await listShared(zk, electionPath, { signal })
     for (const name of inOrder(listed.children)) {
       const path = childPath(electionPath, name)
       const { data, stat } = await zk.getData(path, options)
@@ -125,7 +126,7 @@ async function readNext(
 ): Promise<readonly Candidate[] | 'again'> {
   const { signal } = options
   try {
-    const listed = await zk.getChildren(electionPath, { signal })
+    const listed = await listShared(zk, electionPath, { signal })
     const found: Candidate[] = []
     for (const name of inOrder(listed.children).filter(each => !isKeptPlace(each))) {
       const path = childPath(electionPath, name)

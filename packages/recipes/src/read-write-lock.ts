@@ -8,6 +8,7 @@ import type { LockOptions } from './lock.ts'
 import { Contender, type Queue } from './queue/contender.ts'
 import { oneAtATime, type EntryRule } from './queue/contenders.ts'
 import { QueuedRight } from './queue/queued-right.ts'
+import { oncePerList } from './shared-listing.ts'
 
 const READ = '__READ__'
 const WRITE = '__WRIT__'
@@ -26,10 +27,16 @@ export function isReader(name: string): boolean {
   return /(?:__READ__|__rlock__)-?\d+$/.test(name)
 }
 
+/** For each place, the last writer up to that place. */
+const lastWritersOf = oncePerList(contenders => {
+  let writer: string | undefined
+  return contenders.map(name => (writer = isReader(name) ? writer : name))
+})
+
 /** A reader waits for the last writer before it, and a writer waits for everybody. */
 export const readersTogether: EntryRule = (contenders, place) => {
   if (!isReader(contenders[place]!)) return oneAtATime(contenders, place)
-  const writer = contenders.slice(0, place).findLast(name => !isReader(name))
+  const writer = lastWritersOf(contenders)[place]
   return writer === undefined ? 'enter' : { behind: writer }
 }
 

@@ -7,6 +7,7 @@ import { Lock, type LockOptions } from './lock.ts'
 import { Contender, type Queue } from './queue/contender.ts'
 import { inOrder } from './queue/contenders.ts'
 import { orNull } from './queue/queued-right.ts'
+import { listShared } from './shared-listing.ts'
 import { SharedValue } from './shared-value.ts'
 import { until } from './until.ts'
 import { limitedCall, type WaitOptions } from './wait.ts'
@@ -140,10 +141,10 @@ export class Semaphore {
       timer = zk.platform.clock.setTimer(MAX_TURN_MS, giveUp)
       const permits = await this.#readPermits(waiting)
       await ensureContainer(zk, path, waiting)
-      const { children } = await zk.getChildren(path, { watch, signal: waiting })
+      const { children } = await listShared(zk, path, { watch, signal: waiting })
       return inOrder(children).length >= permits || undefined
     }
-    until(zk, waiting, isFull, path).then(giveUp, giveUp)
+    until(zk, waiting, isFull).then(giveUp, giveUp)
     try {
       return await this.#turns.acquire({ signal: waiting })
     } catch (error) {

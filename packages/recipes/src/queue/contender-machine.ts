@@ -1,5 +1,5 @@
 import { assert, type Machine } from '@conclave/core'
-import { inOrder, type EntryRule } from './contenders.ts'
+import { inOrder, placeOf, type EntryRule } from './contenders.ts'
 
 /** Why a lease or the wait for it has ended. */
 export type EndReason =
@@ -276,7 +276,7 @@ export class ContenderMachine implements Machine<ContenderEvent, ContenderEffect
   #onEntered(own: Own, children: readonly string[]): void {
     const hasChanged = this.#phase.name === 'entering' && this.#phase.hasChanged
     // The list may be older than the znode if the creation needed a second request.
-    if (children.includes(own.name) && !hasChanged) this.#decide(own, children)
+    if (placeOf(children, own.name) !== undefined && !hasChanged) this.#decide(own, children)
     else this.#list(own)
   }
 
@@ -286,11 +286,10 @@ export class ContenderMachine implements Machine<ContenderEvent, ContenderEffect
   }
 
   #decide(own: Own, children: readonly string[]): void {
-    const contenders = inOrder(children)
-    const place = contenders.indexOf(own.name)
+    const place = placeOf(children, own.name)
     // Somebody else has deleted the znode, so others may have entered.
-    if (place === -1) return this.#enter()
-    const entry = this.#options.rule(contenders, place)
+    if (place === undefined) return this.#enter()
+    const entry = this.#options.rule(inOrder(children), place)
     this.#phase = { name: 'waiting', own }
     switch (entry) {
       case 'enter':

@@ -17,6 +17,7 @@ import { ensureContainer } from '../ensure-container.ts'
 import { historyFor, newFencingToken, prefetchTokenOffset } from '../fencing-tokens.ts'
 import { guaranteedDelete } from '../guaranteed-delete.ts'
 import type { Lease } from '../lease.ts'
+import { listShared } from '../shared-listing.ts'
 import { limited, type WaitOptions } from '../wait.ts'
 import {
   ContenderMachine,
@@ -320,7 +321,7 @@ export class Contender {
 
   async #children(): Promise<readonly string[]> {
     const watch = this.#queue.watchesList === true ? this.#onChanged : undefined
-    const { children } = await this.#zk.getChildren(this.#queue.path, { watch })
+    const { children } = await listShared(this.#zk, this.#queue.path, { watch })
     return this.#ignored.size === 0 ? children : children.filter(name => !this.#ignored.has(name))
   }
 

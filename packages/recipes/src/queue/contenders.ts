@@ -1,4 +1,5 @@
 import { sequenceOf } from '@conclave/protocol'
+import { oncePerList } from '../shared-listing.ts'
 
 /** A child with a sequence number. */
 interface Contender {
@@ -31,12 +32,22 @@ function rankOf(sequence: number): number {
  * with other libraries may contend, too.
  */
 export function inOrder(children: readonly string[]): readonly string[] {
-  return children
+  return lineOf(children).contenders
+}
+
+/** The index of a child in `inOrder`, or `undefined` if the list lacks that contender. */
+export function placeOf(children: readonly string[], name: string): number | undefined {
+  return lineOf(children).places.get(name)
+}
+
+const lineOf = oncePerList(children => {
+  const contenders = children
     .map(name => ({ name, sequence: sequenceOf(name) }))
     .filter((contender): contender is Contender => contender.sequence !== undefined)
     .sort((a, b) => rankOf(a.sequence) - rankOf(b.sequence))
     .map(({ name }) => name)
-}
+  return { contenders, places: new Map(contenders.map((name, place) => [name, place])) }
+})
 
 /** What a contender does after it has read the list. */
 export type Entry =

@@ -1,6 +1,7 @@
 import { NoNodeError, type Acl, type ZooKeeper } from '@conclave/client'
 import { codeOf, deferred, messageOf, orAborted, UsageError } from '@conclave/core'
 import { childPath } from '@conclave/protocol'
+import { listShared } from '../shared-listing.ts'
 
 export interface RenumberOptions {
   /** The `czxid` of a child that has got a spent number. A newer parent has fresh numbers. */
@@ -20,7 +21,7 @@ export async function renumber(
   { spentZxid, leavesIfOccupied, signal }: RenumberOptions,
 ): Promise<'renumbered' | 'occupied'> {
   for (;;) {
-    const { children, stat } = await zk.getChildren(path, { signal })
+    const { children, stat } = await listShared(zk, path, { signal })
     if (stat.czxid > spentZxid) return 'renumbered'
     const [child] = children
     if (child === undefined) await replace(zk, path)

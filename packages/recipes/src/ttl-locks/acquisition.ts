@@ -1,6 +1,7 @@
 import { shutdownOf, type TransactionOp, type ZooKeeper } from '@conclave/client'
 import { codeOf } from '@conclave/core'
 import { childPath, LOCK_BLOCK_PATH, type Stat } from '@conclave/protocol'
+import { listShared } from '../shared-listing.ts'
 import { LockCall, type Grant } from './lock-call.ts'
 import {
   dropOps,
@@ -111,7 +112,7 @@ export class Acquisition {
     const { locks } = this.#request
     const [holders, ...lists] = await Promise.all([
       readHolders(zk, locks),
-      ...locks.map(lock => zk.getChildren(lock).catch(ignoreMissing)),
+      ...locks.map(lock => listShared(zk, lock).catch(ignoreMissing)),
     ])
     return locks.map((lock, index) => ({
       lock,

@@ -9,6 +9,7 @@ import { NoNodeError, type TransactionOp, type ZooKeeper } from '@conclave/clien
 import { UsageError } from '@conclave/core'
 import { childPath, type Stat } from '@conclave/protocol'
 import { decodeRecord, encodeRecord } from '../record-format.ts'
+import { oncePerList } from '../shared-listing.ts'
 
 const LOCK_SUFFIX = '.ttl-lock'
 const WAITER_SUFFIX = '-waiter'
@@ -50,9 +51,9 @@ export function waiterName(ticket: bigint): string {
   return ticket.toString(16).padStart(16, '0') + WAITER_SUFFIX
 }
 
-export function waitersAmong(children: readonly string[]): readonly string[] {
-  return children.filter(name => name.endsWith(WAITER_SUFFIX)).sort()
-}
+export const waitersAmong: (children: readonly string[]) => readonly string[] = oncePerList(children =>
+  children.filter(name => name.endsWith(WAITER_SUFFIX)).sort(),
+)
 
 export function ignoreMissing(error: unknown): undefined {
   if (error instanceof NoNodeError) return undefined
