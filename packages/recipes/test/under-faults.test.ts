@@ -29,11 +29,19 @@ const SEEDS = seeds(3)
 const campaign = (zk: ZooKeeper, path: string, signal: AbortSignal): Promise<Lease> =>
   new LeaderElection(zk, path).campaign({ signal })
 
+/** The contender shares its lists with two earlier waiters of its connection. */
+function acquireAmongOthers(zk: ZooKeeper, path: string, signal: AbortSignal): Promise<Lease> {
+  const lock = new Lock(zk, path)
+  for (const _ of [1, 2]) lock.withLock(() => {}, { signal }).catch(() => {})
+  return lock.acquire({ signal })
+}
+
 const RECIPES: Readonly<Record<string, () => FaultRunBehaviour>> = {
   LeaderElection: electing,
   'LeaderElection (priorities, hand-overs)': () =>
     competition({ acquire: campaignWithPriority, end: handOverSometimes, isOrdered: false }),
   Lock: () => competition({ acquire: (zk, path, signal) => new Lock(zk, path).acquire({ signal }) }),
+  'Lock (several waiters per connection)': () => competition({ acquire: acquireAmongOthers }),
   ReadWriteLock: readingAndWriting,
   Semaphore: () =>
     competition({
