@@ -20,8 +20,10 @@ export interface Holding {
 /** An attempt whose task has ended without its worker, for example by a cancellation. */
 export interface AbortedAttempt {
   readonly queue: string
-  /** An earlier leader has aborted the attempt, so no record says any more which worker had it. */
+  /** An earlier leader has aborted the attempt, so it has no `holder`. */
   readonly isInherited?: true
+  /** What that leader has recorded of the holder. Leaders up to 0.9.0 record nothing. */
+  readonly kept?: { readonly nodeId: string; readonly tenure: Tenure } | undefined
   /** Absent if a worker may have the attempt from an earlier leader. */
   readonly holder?: {
     readonly workerId: string
@@ -127,7 +129,8 @@ export class Holdings {
   }
 
   /** The nodes that may have got this attempt. */
-  nodesOf({ holder, queue }: AbortedAttempt): string[] {
+  nodesOf({ holder, kept, queue }: AbortedAttempt): string[] {
+    if (kept !== undefined) return [kept.nodeId]
     if (holder !== undefined) return [nodeIdOf(holder.workerId)]
     return [...this.#table.nodes].flatMap(([id, node]) =>
       node.isInherited && node.hasServed(queue) ? id : [],
@@ -135,10 +138,11 @@ export class Holdings {
   }
 
   /** Whether the end of the node's lease has stopped this attempt. */
-  hasLapsed(nodeId: string, { queue, holder, isInherited }: AbortedAttempt): boolean {
+  hasLapsed(nodeId: string, { queue, holder, kept, isInherited }: AbortedAttempt): boolean {
     const node = this.#table.nodes.get(nodeId)
     if (node === undefined) return false
-    if (holder !== undefined) return node.hasForfeited(holder.tenure, queue)
+    const tenure = (holder ?? kept)?.tenure
+    if (tenure !== undefined) return node.hasForfeited(tenure, queue)
     // Only recorded tasks outlast a lease. They have a holder, unless an earlier leader has aborted them.
     if (isInherited !== true) return node.hasLapsed(queue)
     const hadOneAttempt = [...this.#agenda.ofQueue(queue)].some(

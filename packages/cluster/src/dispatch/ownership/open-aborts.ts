@@ -33,7 +33,7 @@ export class OpenAborts {
 
   /** Call this when the end of the task is durable. */
   stopped(attempt: AbortedAttempt): Promise<AbortProof> {
-    if (attempt.holder !== undefined) return this.#await(attempt)
+    if ((attempt.holder ?? attempt.kept) !== undefined) return this.#await(attempt)
     const name = `${attempt.isInherited === true} ${attempt.queue}`
     if (!this.#withoutHolder.has(name)) this.#withoutHolder.set(name, this.#await(attempt))
     return this.#withoutHolder.get(name)!

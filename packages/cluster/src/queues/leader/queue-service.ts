@@ -211,7 +211,7 @@ export class QueueService {
   }
 
   /**
-   * Call this when a stopping hub has recorded the workers' tasks. Nothing would tell the next leader that a task
+   * Call this when a stopping hub has recorded the workers' tasks. A next leader of 0.9.0 would not know that a task
    * which is cancelled later still counts towards a limit. So that commit and all later commits are not written.
    */
   sealLimits(): void {

@@ -5,6 +5,7 @@ import type { StoredCatalogue } from './catalogue/catalogue.ts'
 import { NONE, type Row } from './structures/columns.ts'
 import { needsScrub, pagesToMerge, type Scrub } from './structures/compaction.ts'
 import type { LastFrame, Ledger } from './ledger.ts'
+import type { KeptAttempt } from './records.ts'
 import { dropOldOutcomes, packOutcomes } from './outcome-pages.ts'
 import type { Volume } from './outcomes/outcome-volumes.ts'
 import type { OutcomePage } from './outcomes/outcome.ts'
@@ -27,6 +28,8 @@ export interface Manifest {
   readonly catalogue: StoredCatalogue
   readonly producers: readonly [producer: number, last: LastFrame][]
   readonly keptKeys?: readonly string[]
+  /** The attempts of `keptKeys`, in the same order. Releases up to 0.9.0 neither write nor read them. */
+  readonly keptAttempts?: readonly (KeptAttempt | null)[] | undefined
   readonly pages: readonly [number: number, goneRows: string][]
   readonly outcomePages: readonly OutcomePage[]
   readonly volumes?: readonly Volume[] | undefined
@@ -85,7 +88,9 @@ export function foldLedger(ledger: Ledger, generation: number, capacity: Capacit
     taskCount: ledger.tasks.count,
     catalogue: ledger.catalogue.store(),
     producers: [...ledger.producers],
-    keptKeys: [...ledger.keptKeys],
+    keptKeys: [...ledger.keptKeys.keys()],
+    keptAttempts:
+      ledger.keptKeys.size === 0 ? undefined : [...ledger.keptKeys.values()].map(each => each ?? null),
     pages: ledger.pages.map(page => [page.number, page.goneRows()]),
     outcomePages: ledger.outcomePages,
     volumes: volumes.length === 0 ? undefined : volumes,
@@ -117,7 +122,7 @@ export function restoreManifest(ledger: Ledger, manifest: Manifest): void {
   ledger.scrub = { ...manifest.scrub }
   ledger.catalogue.restore(manifest.catalogue)
   ledger.tasks.reserve(manifest.taskCount)
-  for (const key of manifest.keptKeys ?? []) ledger.keptKeys.add(key)
+  manifest.keptKeys?.forEach((key, at) => ledger.keptKeys.set(key, manifest.keptAttempts?.[at] ?? undefined))
   for (const [producer, last] of manifest.producers) ledger.producers.set(producer, last)
 }
 

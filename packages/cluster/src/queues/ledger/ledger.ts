@@ -27,7 +27,7 @@ import { OutcomeVolumes } from './outcomes/outcome-volumes.ts'
 import type { Outcome, OutcomePage } from './outcomes/outcome.ts'
 import { isGoneIn, type Page } from './structures/page.ts'
 import { RecentOutcomes } from './outcomes/recent-outcomes.ts'
-import type { LogRecord } from './records.ts'
+import type { KeptAttempt, LogRecord } from './records.ts'
 import { changePeriods, erase, retentionOf } from './outcomes/retention.ts'
 import { Shelves } from './shelves/shelves.ts'
 import { changeTask, rewindJournal } from './tasks/task-changes.ts'
@@ -54,8 +54,8 @@ export class Ledger {
   readonly producers = new Map<number, LastFrame>()
   readonly outcomes = new RecentOutcomes()
   readonly archive = new OutcomeVolumes()
-  /** The order keys that a `keep` record has blocked, and no `pass` record has released. */
-  readonly keptKeys = new Set<string>()
+  /** What `keep` records have blocked, and no `pass` record has released. Each has its attempt, if only one worker can have it. */
+  readonly keptKeys = new Map<string, KeptAttempt | undefined>()
   /** The queues that the records have changed since somebody has last cleared this set. */
   readonly changedQueues = new Set<QueueEntry>()
   pages: Page[] = []
@@ -214,8 +214,12 @@ export class Ledger {
         starts.add(record[2], this.atMs + 1, settings)
         return this.tasks.change(row, details => (details.startedTicket = this.tasks.tickets[row]))
       }
-      case 'keep':
-        return void this.keptKeys.add(record[1])
+      case 'keep': {
+        const [, name, attempt] = record
+        const earlier = this.keptKeys.has(name) ? this.keptKeys.get(name) : attempt
+        const isSame = earlier?.nodeId === attempt?.nodeId && earlier?.tenure === attempt?.tenure
+        return void this.keptKeys.set(name, isSame ? attempt : undefined)
+      }
       case 'pass':
         return record[2] === undefined ? void this.keptKeys.delete(record[1]) : erase(this, record[2])
       case 'begun': {

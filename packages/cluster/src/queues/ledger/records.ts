@@ -3,6 +3,7 @@ import type { JournalEntry } from '../../base/tasks/journal-entry.ts'
 import type { TaskEnd } from '../../base/tasks/outcome.ts'
 import type { TaskKind } from '../../base/tasks/step-request.ts'
 import { taskIdAt, type TaskId } from '../../base/tasks/task-id.ts'
+import type { Tenure } from '../../base/tasks/tenure.ts'
 import type { ItemStatus, OutcomeStatus } from '../model/messages.ts'
 import type { Note } from '../model/notes.ts'
 import type { QueueSettings } from '../model/queue-settings.ts'
@@ -70,8 +71,9 @@ export type LogRecord =
   | readonly [type: 'note', id: TaskId, note: Note]
   /** An attempt has begun under a long rate limit. Releases before 0.5.0 ignore it. */
   | readonly [type: 'start', id: TaskId, key: string | null]
-  /** `keep` blocks an order key until `pass`, as a cancelled attempt may still run. See `OrderKeys`. */
-  | readonly [type: 'keep' | 'pass', key: string]
+  /** `keep` blocks an order key until `pass`, as a cancelled attempt may still run. Releases up to 0.9.0 ignore `attempt`. */
+  | readonly [type: 'keep', key: string, attempt?: KeptAttempt]
+  | readonly [type: 'pass', key: string]
   /** Removes outcomes. Releases before 0.5.0 would fail at a new type, but take this record for a no-op. */
   | readonly [type: 'pass', key: '', erased: readonly TaskId[]]
   /** The next five need format version 2. The text of `shelve` is the header, whose tasks lose their rows. */
@@ -84,6 +86,14 @@ export type LogRecord =
   /** The text is an input that was lent. */
   | readonly [type: 'input', id: TaskId]
   | readonly [type: 'begun', kind: number, begun: Begun]
+
+/** The aborted attempt for which a `keep` record waits. */
+export interface KeptAttempt {
+  readonly nodeId: string
+  readonly tenure: Tenure
+  /** Set if the record keeps the attempt's share of the concurrency limits. Its name then contains no slash, and is no order key. */
+  readonly share?: { readonly queue: string; readonly key?: string | undefined }
+}
 
 export interface Retry {
   readonly attempts: number

@@ -309,9 +309,7 @@ export class ReadyTasks {
 
   /** Counts the task towards the concurrency of its queue and key, until the returned function is called. */
   occupy(row: Row): () => void {
-    const [{ kindQueue }, key] = [this.#trackOf(row), this.keyOf(row)]
-    this.turns.occupy(kindQueue, key)
-    return () => this.turns.stop(kindQueue, key)
+    return this.turns.occupyShare(this.#tasks.kinds[row]!.queue, this.keyOf(row))
   }
 
   /** The task must wait until its change is durable. */

@@ -104,23 +104,10 @@ export class Turns {
   }
 
   openKind(kind: KindEntry): KindQueue {
-    const { queue } = kind
-    if (!this.#gates.has(queue))
-      this.#gates.set(queue, {
-        queue,
-        kindQueues: new Set(),
-        suspensions: 0,
-        lastGroup: undefined,
-        groups: new Map(),
-        running: 0,
-        held: 0,
-        limiter: undefined,
-        hasTimer: false,
-      })
     const isMixed = kind.kind.isMixed === true
     const kindQueue: KindQueue = {
       kind,
-      gate: this.#gates.get(queue)!,
+      gate: this.#gateOf(kind.queue),
       isMixed,
       priority: kind.kind.priority ?? 0,
       keyQueues: [],
@@ -261,7 +248,7 @@ export class Turns {
   }
 
   /** Whether the kind queue competes with other kind queues for the limits of its queue, or of its keys. */
-  sharesLimits({ gate }: KindQueue): boolean {
+  sharesLimits({ gate }: Pick<KindQueue, 'gate'>): boolean {
     if (gate.kindQueues.size === 1) return false
     const { concurrency, rateLimit, keyConcurrency, keyRateLimit } = gate.queue.settings
     return (concurrency ?? rateLimit ?? keyConcurrency ?? keyRateLimit) !== undefined
@@ -322,12 +309,19 @@ export class Turns {
   }
 
   /** Counts a task towards the concurrency until `stop`. */
-  occupy({ gate }: KindQueue, key: string | undefined, isHeld = false): void {
+  occupy({ gate }: Pick<KindQueue, 'gate'>, key: string | undefined, isHeld = false): void {
     count(this.#groupOf(gate, key), 1, Number(isHeld))
   }
 
+  /** Counts an attempt whose task has ended towards the concurrency, until the returned function is called. */
+  occupyShare(queue: QueueEntry, key: string | undefined): () => void {
+    const owner = { gate: this.#gateOf(queue) }
+    this.occupy(owner, key)
+    return () => this.stop(owner, key)
+  }
+
   /** No worker has the task any more. */
-  stop(kindQueue: KindQueue, key: string | undefined, isHeld = false): void {
+  stop(kindQueue: Pick<KindQueue, 'gate'>, key: string | undefined, isHeld = false): void {
     const { gate } = kindQueue
     const group = gate.groups.get(key)!
     count(group, -1, isHeld ? -1 : 0)
@@ -377,6 +371,22 @@ export class Turns {
         this.#tidy(owner, nowMs)
       }
     }
+  }
+
+  #gateOf(queue: QueueEntry): Gate {
+    if (!this.#gates.has(queue))
+      this.#gates.set(queue, {
+        queue,
+        kindQueues: new Set(),
+        suspensions: 0,
+        lastGroup: undefined,
+        groups: new Map(),
+        running: 0,
+        held: 0,
+        limiter: undefined,
+        hasTimer: false,
+      })
+    return this.#gates.get(queue)!
   }
 
   #groupOf(gate: Gate, key: string | undefined): Group {

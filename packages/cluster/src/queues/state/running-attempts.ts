@@ -2,6 +2,7 @@ import type { Holder } from '../../dispatch/backlog.ts'
 import type { AbortedAttempt } from '../../dispatch/ownership/holdings.ts'
 import type { AbortProof } from '../../dispatch/ownership/open-aborts.ts'
 import { isLongLimit } from '../../dispatch/rate-limiter.ts'
+import { nodeIdOf } from '../../base/link/messages.ts'
 import { isAtMostOnce, mayRunAgain } from '../../base/tasks/retry-rules.ts'
 import { ABORT_GRACE_MS } from '../../base/tasks/task-abort.ts'
 import type { AttemptLog } from '../../base/tasks/task-event.ts'
@@ -10,6 +11,7 @@ import { tenureOf, type Tenure } from '../../base/tasks/tenure.ts'
 import type { KindEntry } from '../ledger/catalogue/catalogue.ts'
 import { NONE, type Row } from '../ledger/structures/columns.ts'
 import type { Ledger } from '../ledger/ledger.ts'
+import type { KeptAttempt } from '../ledger/records.ts'
 import type { TaskTable } from '../ledger/tasks/task-table.ts'
 import { queueOfKey } from '../ready/order-keys.ts'
 import { Phase, type ReadyTasks } from '../ready/ready-tasks.ts'
@@ -72,10 +74,7 @@ export class RunningAttempts {
     this.#workers = ports
     this.#firstTicket = ledger.nextTicket
     this.areWorkersFound = ports.awaitsRegistry !== true
-    for (const name of ledger.keptKeys) {
-      this.#keep(name)
-      this.#whenStopped({ queue: queueOfKey(name), isInherited: true }, this.#awaitStop(name))
-    }
+    for (const [name, kept] of ledger.keptKeys) this.#inherit(name, kept)
   }
 
   /** When the tasks that workers may have from earlier leaders are reported or reserved. */
@@ -156,26 +155,29 @@ export class RunningAttempts {
     const names = this.#ready.order.namesOf(row)
     const ends = [this.#ready.occupy(row), ...names.map(name => this.#awaitStop(name))]
     const stop = (proof: AbortProof): void => ends.forEach(end => end(proof))
+    const isLimited = (queue.settings.concurrency ?? queue.settings.keyConcurrency) !== undefined
+    if (names.length === 0 && !isLimited)
+      return void this.#log.open.effects.push({ type: 'durable', resolve: () => stop('told') })
+    const workerId = this.#workers.holderOf?.(backlogId, index)?.workerId
+    const holder =
+      workerId === undefined ? undefined : { workerId, backlogId, index, tenure: this.tenureOf(row) }
+    const kept = holder && { nodeId: nodeIdOf(holder.workerId), tenure: holder.tenure }
     for (const name of names) {
-      this.#log.write(['keep', name])
+      this.#log.write(kept === undefined ? ['keep', name] : ['keep', name, kept])
       this.#keeping.set(name, this.#log.open.serial)
     }
-    const isLimited = (queue.settings.concurrency ?? queue.settings.keyConcurrency) !== undefined
     if (isLimited) {
       this.limitedAborts++
       this.openLimitedAborts++
       ends.push(() => void this.openLimitedAborts--)
     }
-    if (names.length === 0 && !isLimited)
-      return void this.#log.open.effects.push({ type: 'durable', resolve: () => stop('told') })
-    const workerId = this.#workers.holderOf?.(backlogId, index)?.workerId
-    const attempt: AbortedAttempt =
-      workerId === undefined
-        ? { queue: queue.name }
-        : {
-            queue: queue.name,
-            holder: { workerId, backlogId, index, tenure: this.tenureOf(row) },
-          }
+    // An attempt without a known worker needs no record. It ends with its lease, for which a new leader reserves the queue.
+    if (isLimited && kept !== undefined) {
+      const name = `#${index}`
+      this.#log.write(['keep', name, { ...kept, share: { queue: queue.name, key: this.#ready.keyOf(row) } }])
+      ends.push(() => this.#pass(name))
+    }
+    const attempt: AbortedAttempt = { queue: queue.name, ...(holder && { holder }) }
     this.#log.open.effects.push({ type: 'durable', resolve: () => this.#whenStopped(attempt, stop) })
   }
 
@@ -219,6 +221,22 @@ export class RunningAttempts {
     if (this.progress.size > 0) this.progress.delete(ticket)
   }
 
+  /** Waits again for an attempt that an earlier leader has aborted. */
+  #inherit(name: string, kept: KeptAttempt | undefined): void {
+    const share = kept?.share
+    const attempt = { queue: share?.queue ?? queueOfKey(name), isInherited: true, kept } as const
+    if (share === undefined) {
+      this.#keep(name)
+      return this.#whenStopped(attempt, this.#awaitStop(name))
+    }
+    const queue = this.#queues.get(share.queue)
+    const free = queue && this.#ready.turns.occupyShare(queue, share.key)
+    this.#whenStopped(attempt, () => {
+      free?.()
+      this.#pass(name)
+    })
+  }
+
   #whenStopped(attempt: AbortedAttempt, then: (proof: AbortProof) => void): void {
     if (this.#workers.whenStopped === undefined) then('told')
     else this.#workers.whenStopped(attempt, then)
@@ -238,11 +256,15 @@ export class RunningAttempts {
     }
   }
 
+  #pass(name: string): void {
+    this.#log.beginGroup()
+    this.#log.write(['pass', name])
+  }
+
   #passNow(name: string): void {
     const ready = this.#ready
     const first = ready.order.free(name, this.#queues.get(queueOfKey(name)))
-    this.#log.beginGroup()
-    this.#log.write(['pass', name])
+    this.#pass(name)
     if (first !== NONE && ready.phaseOf(first) === Phase.delayed) ready.place(first, this.#now())
   }
 

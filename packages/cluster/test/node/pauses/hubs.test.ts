@@ -45,6 +45,10 @@ const RARE_PLANS = {
     'cancel,1,400,0,1700:hub.stop.25000,1000:b.cutOff.170000',
   'a limited task is cancelled while a stopping hub records its worker':
     'cancel,1,0,0,1500:hub.stop.500,hub.215.before:hub.stop.500',
+  'a hub crashes after it has cancelled a limited task of a worker with a grace period':
+    'cancel,1,0,0,1500:hub.stop.500,4100:a.cutOff.170000,1500:hub.crash.500',
+  'a hub restarts again after it has cancelled a limited task of a worker with a grace period':
+    'cancel,1,0,0,1500:hub.stop.500,4100:a.cutOff.170000,1500:hub.stop.500',
   "a hub freezes while it attaches to a worker's seat":
     'once,3,0,0,1500:hub1.crash.500,hub2.38.after:hub2.freeze.25000',
   'a lease ends during a batch': 'batches,1,0,0,4000:hub.crash.16000',

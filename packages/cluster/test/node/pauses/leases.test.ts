@@ -297,6 +297,35 @@ describe('leases - a single hub', () => {
       expect(told).toEqual(['hang aborts on w', 'hang aborts on w', 'hang begins on rival'])
     }))
 
+  test.for([
+    ['concurrency', { concurrency: 1 }, {}, []],
+    ['keyConcurrency', { keyConcurrency: 1 }, {}, ['other begins on rival']],
+    ['concurrency, at most once', { concurrency: 1 }, { attempts: 1 }, []],
+  ] as const)(
+    'keeps the share of a cancelled task through further restarts: %s',
+    ([, limit, options, early]) =>
+      story(async ({ world, queue, w, told, hang }) => {
+        await queue.configure(limit)
+        const cancelled = await hang({ key: 'k', ...options })
+        await world.hub.stop()
+        w.cutOff()
+        await world.hub.start()
+        void cancelled.cancel().catch(() => {})
+        await world.sleep(5_000)
+        for (const _ of [1, 2]) {
+          await world.hub.stop()
+          await world.hub.start()
+          await world.sleep(1_000)
+        }
+        const same = await queue.add('same', null, { key: 'k' })
+        await queue.add('other', null, { key: 'other' })
+        await world.sleep(30_000)
+        expect(told.splice(0)).toEqual(early)
+        await same.result()
+        expect(told[0]).toBe('hang aborts on w')
+      }),
+  )
+
   test('tells the next leader when the tasks of a grace began', () =>
     story(async ({ world, cluster, w, hang }) => {
       const task = await hang(KEY)

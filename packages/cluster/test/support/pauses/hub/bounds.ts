@@ -70,13 +70,10 @@ function hasGrace({ next }: Gap, { runs }: Journal, { plan, outages, stops }: Ti
   if (plan.hubs === 3) return false
   const backMs = Math.max(...outages.filter(({ target }) => isHub(target)).map(({ toMs }) => toMs))
   const lost = losses.filter(({ fromMs }) => fromMs <= backMs + RETURN_MS + plan.answerMs * ANSWERS.takeover)
-  // The record of an abort names no worker, so the next leader waits for each worker that has a grace period.
-  const isAbortAtStop = (end, atMs) =>
-    end === 'TASK_CANCELLED' && stops.some(({ fromMs, toMs }) => fromMs <= atMs && atMs <= toMs)
   return runs.some(
-    ({ task, host, startMs, end, overMs = Infinity }) =>
+    ({ task, host, startMs, overMs = Infinity }) =>
       task.lane === next.task.lane &&
-      lost.some(({ target }) => target === host.name || isAbortAtStop(end, overMs)) &&
+      lost.some(({ target }) => target === host.name) &&
       stops.some(({ fromMs, toMs }) => startMs <= toMs + 1 && overMs >= fromMs),
   )
 }
