@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { eventually, TestProcess } from '@conclave/testing'
@@ -5,6 +6,7 @@ import { connectCluster, Lock, ZooKeeper } from 'conclave'
 import { expect, onTestFailed, onTestFinished, test } from 'vitest'
 import { QUICK_JAVA, ThreeHubs } from '../../bench/support/three-hubs.ts'
 import { builtRelease, RELEASES } from '../../scripts/releases.mjs'
+import { conclave } from './support/command.ts'
 
 const HOLDER = fileURLToPath(new URL('./support/short-holder.mjs', import.meta.url))
 const FOLDER = '/conclave-short-leases'
@@ -62,5 +64,21 @@ test(
     } finally {
       await Promise.all(clients.map(zk => zk.close()))
     }
+
+    const operate = async (hub: number, ...args: string[]) => {
+      const url = hubs.env['CONCLAVE_OPERATOR']!.replace(hubs.hosts[0]!, hubs.hosts[hub]!).replace(
+        /&also=.*/,
+        '',
+      )
+      const { code, stdout, stderr } = await conclave([...args, '--connect', url])
+      expect(code, stderr).toBe(0)
+      return stdout + stderr
+    }
+    const backups = [0, 2].map(hub => hubs.pathOf(`${hub}.backup`))
+    await operate(0, 'backup', backups[0]!)
+    await operate(2, 'backup', backups[1]!)
+    expect(backups.map(file => readFileSync(file).includes(FOLDER))).toEqual([false, true])
+    expect(await operate(0, 'restore', '--dry-run', backups[1]!)).not.toContain(FOLDER)
+    expect(await operate(0, 'zk', 'export', '/')).not.toContain(FOLDER)
   },
 )

@@ -1,5 +1,5 @@
 import { checkOptions } from '@conclave/core'
-import { sequenceOf } from '@conclave/protocol'
+import { sequenceOf, SHORT_LEASES_PATH } from '@conclave/protocol'
 import type { Operations, RequestOptions } from '../operations.ts'
 import { walk, type WalkedZnode } from '../helpers/walk.ts'
 import { REQUEST_OPTIONS } from '../requests/option-names.ts'
@@ -60,7 +60,7 @@ function counterToState({ path, stat, children }: WalkedZnode): number | undefin
 }
 
 function isReserved(path: string): boolean {
-  return path === '/zookeeper' || path.startsWith('/zookeeper/')
+  return ['/zookeeper', SHORT_LEASES_PATH].some(root => path === root || path.startsWith(`${root}/`))
 }
 
 async function read(

@@ -9,7 +9,7 @@ import {
   type ZooKeeper,
 } from '@conclave/client'
 import { codeOf, messageOf, UsageError } from '@conclave/core'
-import { TOKEN_OFFSET_PATH } from '@conclave/protocol'
+import { SHORT_LEASES_PATH, TOKEN_OFFSET_PATH } from '@conclave/protocol'
 import { LineWriter } from '../../terminal/line-writer.ts'
 import { count, say, warn } from '../../terminal/output.ts'
 import { TOKENS_RAISED, TOKENS_REFUSED } from '../../terminal/describe-backup.ts'
@@ -189,7 +189,9 @@ async function compare(
 async function persistentPaths(zk: ZooKeeper, root: string, options: WalkOptions): Promise<string[]> {
   const paths: string[] = []
   for await (const { path, stat } of zk.walk(root, options)) {
-    const isReserved = path === '/zookeeper' || path.startsWith('/zookeeper/')
+    const isReserved = ['/zookeeper', SHORT_LEASES_PATH].some(
+      own => path === own || path.startsWith(`${own}/`),
+    )
     if (stat.ephemeralOwner === 0n && !isReserved) paths.push(path)
   }
   return paths
