@@ -4,6 +4,7 @@
 // The part `hubs` lets one of three hubs fail, and the part `workers` loses the workers of hubs.
 // The part `networks` loses a host behind firewalls, and with silent DNS. The part `service` calls the leader of a user's service.
 // The part `machines` switches off one of three machines, each with a hub and replicas of a service.
+// The part `leases` counts the healthy holders that lose a short lease with the leading machine.
 
 import { fileURLToPath } from 'node:url'
 import { connectCluster, type Cluster } from '@conclave/cluster'
@@ -21,6 +22,7 @@ import { RunningTask } from './cluster/running-task.ts'
 import { measureThreeHubs } from './hub/failover.ts'
 import { measureLostWorkers } from './hub/lost-workers.ts'
 import { measureNetworks } from './hub/networks.ts'
+import { measureShortLeases } from './hub/short-leases.ts'
 import { measureMachines } from './machines/failover.ts'
 import { measureService } from './service/failover.ts'
 
@@ -29,10 +31,13 @@ const NODES = 4
 const CLUSTER = 'bench'
 const ELECTION = '/bench-election'
 const programOf = (name: string): string => fileURLToPath(new URL(`./cluster/${name}.js`, import.meta.url))
-const { parts, kills, rounds } = readArguments('npm run bench -- failover', {
-  parts: new Choice(['nodes', 'hubs', 'networks', 'workers', 'service', 'machines']),
+const USUAL_PARTS = ['nodes', 'hubs', 'networks', 'workers', 'service', 'machines'] as const
+const { parts, kills, rounds, losses, lease } = readArguments('npm run bench -- failover', {
+  parts: new Choice([...USUAL_PARTS, 'leases'], USUAL_PARTS),
   kills: 20,
   rounds: 5,
+  losses: 20,
+  lease: new Choice(['short', 'session']),
 })
 
 if (parts.includes('nodes')) await measureOn('embedded server', await EmbeddedServerProcess.start())
@@ -41,7 +46,8 @@ else {
   if (parts.includes('nodes')) await measureOn('Apache ZooKeeper', await ApacheZooKeeper.start())
   if (parts.includes('hubs')) await measureThreeHubs(rounds)
   if (parts.includes('networks')) await measureNetworks(rounds)
-  if (parts.includes('machines')) await measureMachines(rounds)
+  if (parts.includes('machines')) for (const kind of lease) await measureMachines(rounds, kind === 'short')
+  if (parts.includes('leases')) await measureShortLeases(losses)
 }
 if (parts.includes('workers')) await measureLostWorkers(rounds, findZooKeeper() !== undefined)
 if (parts.includes('service')) await measureService(rounds)

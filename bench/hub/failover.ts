@@ -62,7 +62,7 @@ export async function measureThreeHubs(rounds: number): Promise<void> {
 }
 
 /** Restarts leading hubs until the hub of the leading server leads. */
-async function gatherLeaders(hubs: ThreeHubs, cluster: Cluster): Promise<number> {
+export async function gatherLeaders(hubs: ThreeHubs, cluster: Cluster): Promise<number> {
   for (;;) {
     const { nodeId } = await eventually(async () => (await cluster.status()).leader ?? false)
     const hub = hubs.hosts.findIndex(host => nodeId.includes(`@${host}:`))

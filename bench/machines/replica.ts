@@ -4,9 +4,10 @@ import { createHash } from 'node:crypto'
 import { createServer } from 'node:http'
 import { hostname } from 'node:os'
 import { codeOf } from '@conclave/core'
-import { connectCluster, NotLeaderError, reachableAddress } from 'conclave'
+import { connectCluster, Lock, NotLeaderError, reachableAddress } from 'conclave'
 
-const cluster = await connectCluster({ closeOnSignal: true })
+const options = JSON.parse(process.env['CONNECT_OPTIONS'] ?? '{}') as object
+const cluster = await connectCluster({ closeOnSignal: true, ...options })
 const service = cluster.service('shop', { preferReachable: true })
 const shards = service.shards(16, () => undefined)
 const queue = cluster.queue('q')
@@ -36,6 +37,15 @@ const routes: Record<string, (id: string) => Promise<string>> = {
   asLeader: () => service.asLeader(({ fencingToken }) => `${hostname()} ${fencingToken}`),
   write: id => service.fetchOwner(id, `/asOwner/${id}`, { method: 'POST' }).then(textOf),
   asOwner: id => shards.asOwner(id, ({ fencingToken }) => write(id).then(() => `${id} ${fencingToken}`)),
+  shardOf: async id => String(shards.shardOf(id)),
+  owner: id => service.fetchOwner(id, `/ownerHost/${id}`, { method: 'POST' }).then(textOf),
+  ownerHost: id => shards.asOwner(id, () => hostname()),
+  // The replica keeps the lock if it runs on the host with this name.
+  async keepLock(host) {
+    if (host === hostname()) await new Lock(cluster.zk, '/lock').acquire()
+    return hostname()
+  },
+  lock: () => new Lock(cluster.zk, '/lock').withLock(() => hostname()),
   writes: async () => (await cluster.zk.getChildren('/writes')).children.join(),
   add: id => queue.add('shout', inputOf(id), { id }).then(() => id),
   note: id => queue.add('shout', id, { id }).then(() => id),
