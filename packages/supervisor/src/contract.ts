@@ -2,7 +2,7 @@
 
 import type { AgentNode } from './agent-events.ts'
 import type { FleetReleases } from './machines/mixed-releases.ts'
-import type { BakeReport, RestartOrder } from './machines/release-machine.ts'
+import type { BakeReport, RestartOrder } from './machines/release-events.ts'
 import type {
   CommittedRelease,
   CopyInfo,

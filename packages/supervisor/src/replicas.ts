@@ -9,7 +9,7 @@ import { StatusReader } from './status-reader.ts'
 import type { StablePort, StablePortEvent } from './proxy/stable-port.ts'
 import type { Crash } from './machines/failure-history.ts'
 import { describePortOutage } from './machines/port-outage.ts'
-import type { RestartOrder } from './machines/release-machine.ts'
+import type { RestartOrder } from './machines/release-events.ts'
 import type { ReplicaEvent } from './machines/replica-events.ts'
 import type { ReplicaView } from './machines/replica-machine.ts'
 import type { TableView } from './machines/replica-table.ts'
@@ -21,6 +21,12 @@ import {
 
 /** The agent waits at most this long for the end of a dead replica's sessions. Then it starts the next replica anyway. */
 const MAX_HAND_OVER_MS = 1_000
+
+const SPARED = {
+  memory: 'the last healthy replica stays above its memory limit',
+  check: 'the last healthy replica stays although it fails its check',
+  retry: 'the rollback has failed again, so a rejected replica stays until the next try',
+} as const
 
 export interface ReplicasOptions extends ProcessContext {
   readonly stablePort: () => StablePort | undefined
@@ -169,7 +175,7 @@ export class Replicas {
 
   /** Restarts this host alone. A restart that `close` interrupts has no failure. */
   async restart(
-    times: Pick<RestartOrder, 'trialMs' | 'bakeMs'>,
+    times: Pick<RestartOrder, 'trialMs' | 'bakeMs' | 'allowLongPolls'>,
     signal: AbortSignal | undefined,
   ): Promise<RestartResult> {
     signal?.throwIfAborted()
@@ -202,7 +208,9 @@ export class Replicas {
     switch (effect.type) {
       case 'route':
         this.#reportConnection()
-        return stablePort()?.route(effect.endpoints, effect.standby)
+        return stablePort()?.route(effect.endpoints, effect.standby, effect.restriction)
+      case 'limitWaits':
+        return stablePort()?.count?.({ waitLimits: effect.limits })
       case 'closePort':
         return void this.#closePort()
       case 'openPort':
@@ -217,9 +225,7 @@ export class Replicas {
         return logger.log('warn', 'the agent replaces a replica', fields)
       }
       case 'spared': {
-        const what =
-          effect.repair.cause === 'memory' ? 'above its memory limit' : 'although it fails its check'
-        logger.log('warn', `the last healthy replica stays ${what}`, { reason: effect.failure })
+        logger.log('warn', SPARED[effect.repair.cause], { reason: effect.failure })
         return coordinator.onChange()
       }
       case 'askTurn':
@@ -235,6 +241,10 @@ export class Replicas {
         return coordinator.onChange()
       case 'warn':
         return logger.log('warn', effect.warning)
+      case 'suspicion':
+        if (effect.isSuspect)
+          logger.log('warn', 'the restart pauses for a verdict, because failures have risen')
+        return coordinator.onChange()
       case 'metered':
         return coordinator.onChange()
       case 'answer':
@@ -327,7 +337,10 @@ export class Replicas {
     const { logger, coordinator, platform } = this.#options
     const process = new ReplicaProcess(
       replica,
-      this.#options,
+      {
+        ...this.#options,
+        isLastGood: replica.release !== undefined && replica.release === this.#releases.pinned,
+      },
       event => this.tell(replica, event),
       onDisk => this.step({ type: 'located', id: replica.id, onDisk }),
     )

@@ -12,7 +12,7 @@ import type {
 import type { AgentNode } from './agent-events.ts'
 import type { Crash } from './machines/failure-history.ts'
 import { NOT_CONNECTED } from './machines/readiness.ts'
-import type { BakeReport } from './machines/release-machine.ts'
+import type { BakeReport } from './machines/release-events.ts'
 import type { ReplicaView } from './machines/replica-machine.ts'
 import { sizeOf, type Place } from './machines/replica-table.ts'
 import type { SupervisorMachine } from './machines/supervisor-machine.ts'

@@ -4,7 +4,7 @@
 import { ClosedError, sleep, type Logger, type Platform } from '@conclave/core'
 import type { AgentEvents } from './agent-events.ts'
 import type { Coordinator, HostPlan, RestartResult, SupervisorOrder, SupervisorSnapshot } from './contract.ts'
-import type { RestartOrder } from './machines/release-machine.ts'
+import type { RestartOrder } from './machines/release-events.ts'
 import type { Release } from './machines/release.ts'
 import type { DiskState } from './machines/status.ts'
 import { portOpener } from './port-opener.ts'
@@ -34,12 +34,14 @@ export class Supervisor {
   readonly #closing = new AbortController()
   #stablePort: StablePort | undefined
   #plan: HostPlan | undefined
+  #checkPaths: readonly string[]
 
   constructor(options: SupervisorOptions) {
     const { cluster, coordinator, platform, logger } = options
     // `configure` changes this copy, which all parts share.
     const program = { ...options.program }
     this.#options = { ...options, program }
+    this.#checkPaths = program.listen?.uncountedPaths ?? []
     this.#usage = new UsageMeter(platform.clock)
     this.#files = new ReleaseFiles(program, cluster, logger)
     this.#replicas = new Replicas({
@@ -100,7 +102,12 @@ export class Supervisor {
     failOpen = false,
     overlap,
     maxMemoryBytes,
+    listen,
   }: LiveOptions): void {
+    const checkPaths = listen?.uncountedPaths ?? []
+    // During the trial of a new check, a load balancer may call either path.
+    this.#stablePort?.count?.({ uncountedPaths: [...this.#checkPaths, ...checkPaths] })
+    this.#checkPaths = checkPaths
     const settings = { graceMs, healing, leaderTrial, failOpen, overlap, maxMemoryBytes }
     Object.assign(this.#options.program, settings, { health })
     this.#replicas.step({ type: 'configured', settings })
@@ -113,7 +120,7 @@ export class Supervisor {
 
   /** Restarts this host alone. */
   restart(
-    times: Pick<RestartOrder, 'trialMs' | 'bakeMs'>,
+    times: Pick<RestartOrder, 'trialMs' | 'bakeMs' | 'allowLongPolls'>,
     signal: AbortSignal | undefined,
   ): Promise<RestartResult> {
     return this.#replicas.restart(times, signal)

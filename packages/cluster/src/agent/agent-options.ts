@@ -7,6 +7,7 @@ import {
   type NodeProgram,
   type OpenStablePort,
   type OutputTap,
+  type TappedReplica,
   type RecipeSource,
   type StablePortOptions,
 } from '@conclave/supervisor'
@@ -74,8 +75,7 @@ export interface AgentSettings extends ClusterOptions {
   /** Reads the variables of a `command` from its files, and perhaps more. @internal */
   readonly recipes?: RecipeSource | undefined
   /** Returns a further reader for the labelled output of a new replica. @internal */
-  readonly tapOutput?:
-    ((replica: { readonly place: number; readonly pid: number | undefined }) => OutputTap) | undefined
+  readonly tapOutput?: ((replica: TappedReplica) => OutputTap) | undefined
   /** Replaces the way in which `listen` is opened. @internal */
   readonly openStablePort?: OpenStablePort | undefined
 }

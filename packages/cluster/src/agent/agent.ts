@@ -360,7 +360,13 @@ export class Agent {
   }
 
   async #restart(options: AgentRestartOptions): Promise<void> {
-    checkOptions('restart', options, { trialMs: true, bakeMs: true, onWarning: true, signal: true })
+    checkOptions('restart', options, {
+      trialMs: true,
+      bakeMs: true,
+      allowLongPolls: true,
+      onWarning: true,
+      signal: true,
+    })
     const times = timesOf(options)
     if (this.#lifecycle.state === 'latent') return
     const { goneFolder } = this.#supervisor.inspectDisk() ?? {}

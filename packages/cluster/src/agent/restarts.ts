@@ -63,7 +63,7 @@ export class Restarts {
     })
     for await (const { data } of new SharedValue(zk, layout.restart).observe({ signal })) {
       const request = decodeRequest(data)
-      const { id, trialMs = 0, bakeMs, commits = false, isCanary = false } = request
+      const { id, trialMs = 0, bakeMs, allowLongPolls, commits = false, isCanary = false } = request
       const isOwnProgram = request.program === (program ?? null)
       this.isRequested = data !== null
       this.bakeEndsAtMs = isOwnProgram ? request.bakeEndsAtMs : undefined
@@ -91,6 +91,7 @@ export class Restarts {
           id,
           trialMs,
           bakeMs,
+          allowLongPolls,
           awaitsCommit: commits,
           isCanary: isCanary || !commits,
         })

@@ -3,9 +3,10 @@
 import { seededRandom } from '@conclave/testing'
 import { expect, test } from 'vitest'
 import { comparisonOf, whyUnproven } from '../../src/operations/fleet/restart-bake.ts'
-import { trafficWarningOf } from '../../src/operations/fleet/traffic.ts'
+import { trafficOf, trafficWarningOf } from '../../src/operations/fleet/traffic.ts'
 import { forEachSeed } from '../support/seeds.ts'
 import { BAD_UNDER_TRAFFIC, runRandomly } from '../support/supervisor/faults.ts'
+import type { Traffic } from '../support/supervisor/traffic.ts'
 import { World, type Restart, type WorldOptions } from '../support/supervisor/world.ts'
 
 const OPTIONS = { settings: { failOpen: true, rollback: true }, hasTraffic: true }
@@ -93,6 +94,117 @@ test.each(['throws', 'late'])(
     expect([restart.asked.length, restart.outcome, world.serving]).toEqual([2, 'failed', six('v1')])
   },
 )
+
+test.each<[string, string, Partial<Traffic>, boolean]>([
+  ['is slower, and fills the port', 'slow', { maxPending: 6 }, false],
+  ['hangs on one route', 'stuck', {}, true],
+  ['hangs on every route, and clients give up', 'deaf', { patienceMs: 2_000 }, true],
+  ['adds a long poll', 'polls', {}, true],
+  ['fails in two seconds of five', 'blinks', {}, false],
+  [
+    'fails all its requests, which come every five seconds',
+    'broken',
+    { hasRequests: second => second % 5 === 0 },
+    false,
+  ],
+  ['fails one task in five seconds', 'drops', { hasTask: second => second % 5 === 0 }, false],
+])('bake - rolls back a release that %s', (_, folder, traffic, namesFlag) => {
+  for (const seed of SEEDS) {
+    const world = open(seed)
+    Object.assign(world.traffic, traffic)
+    const { outcome, failure } = bake(world, folder)
+    expect([outcome, world.serving, failure?.includes('--allow-long-polls')]).toEqual([
+      'failed',
+      six('v1'),
+      namesFlag,
+    ])
+  }
+})
+
+test.each<[string, Partial<Traffic>]>([
+  ['one second in ten is bad', { burstShare: second => Number(second % 10 === 0) }],
+  ['one client sends 30 broken bodies', { burstShare: second => Number(second === 110) }],
+  ['the database is away for 6 s', { burstShare: second => Number(second >= 105 && second < 111) }],
+  ['the baseline has long polls too', { hasLongPolls: true }],
+])('bake - commits a good release although %s', (_, traffic) => {
+  for (const seed of SEEDS) {
+    const world = open(seed)
+    Object.assign(world.traffic, traffic)
+    world.run(60_000)
+    expect([bake(world, 'v2').outcome, world.serving]).toEqual(['committed', six('v2')])
+    expect(trafficWarningOf(agentsOf(world))).toBeUndefined()
+  }
+})
+
+test('bake - commits a new long poll with the flag, and expects it from then on', () => {
+  const world = open(1)
+  const restart = Object.assign(world.deploy('polls', world.hosts, BAKE_MS), { allowLongPolls: true })
+  world.settle()
+  expect([restart.outcome, bake(world, 'polls-2').outcome]).toEqual(['committed', 'committed'])
+})
+
+test('bake - says that nine failed tasks without a baseline are bad evidence', () => {
+  const world = open(1, { ...OPTIONS, hasTraffic: false })
+  const restart = bake(world, 'drops', () => {
+    let tasks = 9
+    Object.assign(world.traffic, { hasRequests: () => false, hasTask: () => tasks-- > 0 }).start()
+  })
+  expect([restart.outcome, whyUnproven(comparisonOf(agentsOf(world), restart.id))]).toEqual([
+    'committed',
+    expect.stringMatching(/may fail more often, .* 100 % \(9 of 9\) of the tasks/),
+  ])
+})
+
+test('bake - rejects failures that only the sum of all hosts shows', () => {
+  const world = open(1, { ...OPTIONS, hasTraffic: false })
+  const { failure } = bake(world, 'drops', () => {
+    let tasks = 12
+    Object.assign(world.traffic, { hasRequests: () => false, hasTask: () => tasks-- > 0 }).start()
+  })
+  expect([failure, world.serving]).toEqual([expect.stringContaining('100 % (12 of 12)'), six('v1')])
+})
+
+test('traffic - the views show a release that hangs, although it sends no 5xx', () => {
+  const world = open(1)
+  world.traffic.patienceMs = 2_000
+  world.deploy('deaf')
+  world.run(90_000)
+  expect([trafficOf(agentsOf(world)), trafficWarningOf(agentsOf(world))]).toEqual([
+    { requestsPerSecond: 0, failureRatio: 1, shedPerSecond: 0, unansweredPerSecond: expect.closeTo(30, -1) },
+    expect.stringMatching(/^100 %/),
+  ])
+})
+
+test.each([
+  ['long polls', 'broken', { hasLongPolls: true }],
+  ['hanging requests', 'stuck', {}],
+])('rollback - takes all rejected replicas out of service at once, despite %s', (_, folder, traffic) => {
+  const world = open(1)
+  Object.assign(world.traffic, traffic)
+  world.run(60_000)
+  const restart = world.deploy(folder, world.hosts, BAKE_MS)
+  // Without requests, the release reaches all hosts.
+  world.traffic.hasRequests = () => restart.bakeEndsAtMs !== undefined
+  world.run(600_000, () => restart.outcome !== undefined)
+  world.run(3_000)
+  expect([restart.outcome, world.serving]).toEqual(['failed', six('v1')])
+  expect(world.processes.filter(process => process.folder === folder).length).toBeGreaterThan(3)
+})
+
+test('rollback - is retried until the old release starts again', () => {
+  const world = open(1)
+  const restart = world.deploy('v2', world.hosts, BAKE_MS)
+  world.run(600_000, () => restart.bakeEndsAtMs !== undefined)
+  // An outage of the database fails all requests, and each start.
+  world.traffic.burstShare = () => 1
+  for (const host of world.hosts) host.brokenFolders.add('v1')
+  world.run(20_000)
+  expect([restart.outcome, world.serving, world.problems.length]).toEqual(['failed', six('v2'), 3])
+  world.traffic.burstShare = () => 0
+  for (const host of world.hosts) host.brokenFolders.clear()
+  world.run(30_000)
+  expect([world.serving, world.problems]).toEqual([six('v1'), []])
+})
 
 test('bake - a rejected release does not raise the baseline of the next', () => {
   const world = open(1)

@@ -193,12 +193,6 @@ test.each(Object.entries(DEPLOYMENTS))(
         // If the leader's host goes before its turn, only a bake can try the new code as leader.
         const hasMissedHost = restart.outcome === 'committed' && restart.asked.length < world.hosts.length
         if (fault === 'reboot' && hasMissedHost && /throws|late/.test(name)) continue
-        // A rollback runs once, so it ends with a problem if the crash hits its own new replica.
-        if (
-          fault === 'crash' &&
-          world.problems.some(text => /rollback to v1 has failed .* killed/.test(text))
-        )
-          continue
         const folder = restart.outcome === 'committed' ? world.hosts[0]!.link : 'v1'
         expect([fault, step, world.serving]).toEqual([fault, step, six(folder)])
         if (name.includes('is bad')) expect([fault, step, folder]).toEqual([fault, step, 'v1'])
@@ -219,13 +213,13 @@ test('deployment - a host that was away catches up, or says why it cannot', () =
   expect([world.serving, world.problems]).toEqual([six('v2'), []])
 })
 
-test('deployment - rolls back once if the old release no longer starts, and keeps what works', () => {
+test('deployment - keeps what works while the old release no longer starts, and retries with a backoff', () => {
   const world = open()
   for (const host of world.hosts) host.brokenFolders.add('v1')
   watch(world, world.deploy('throws'))
   const launches = world.hosts.map(host => host.launches)
   world.run(300_000)
-  expect(world.hosts.map(host => host.launches)).toEqual(launches)
+  for (const [index, host] of world.hosts.entries()) expect(host.launches - launches[index]!).toBeLessThan(15)
   expect(world.serving).toHaveLength(6)
   expect(world.problems).toEqual(
     Array(3).fill(expect.stringMatching(/release throws .* the rollback to v1 has failed/)),

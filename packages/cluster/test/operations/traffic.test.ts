@@ -27,10 +27,22 @@ test('traffic - adds the rates and the histograms of all hosts', () => {
     errorRatio: 0.025,
     medianMs: 3.2,
     p99Ms: 100,
+    failureRatio: 0.025,
+    shedPerSecond: 0,
+    unansweredPerSecond: 0,
   })
   expect([trafficOf(agentsWith({})), trafficOf(agentsWith({ hasRequests: false }))]).toEqual([
     { requestsPerSecond: 0 },
     undefined,
+  ])
+})
+
+test('traffic - adds shed and unanswered requests beside the responses, also with an agent of 0.9.0', () => {
+  const full = { ...requests(0, 20), requests: { count: 180, failures: 160, shed: 120, unanswered: 40 } }
+  const agents = agentsWith(full, requests(0, 20))
+  expect([trafficOf(agents), trafficWarningOf(agents)]).toEqual([
+    { requestsPerSecond: 2, errorRatio: 0, failureRatio: 0.8, shedPerSecond: 6, unansweredPerSecond: 2 },
+    '80 % (160 of 200) of the requests have failed in the last 20 s',
   ])
 })
 
@@ -64,6 +76,7 @@ test.each([
   { tallies: [] },
   requests(2, 1),
   { latencies: { x: 1 } },
+  { requests: { count: 1, failures: 1 } },
   { succeededAtMs: { a: 'b' } },
 ])('traffic - a malformed report is left out: %j', traffic =>
   expect(trafficOf(agentsWith(traffic))).toBeUndefined(),

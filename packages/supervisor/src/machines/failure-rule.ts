@@ -1,5 +1,6 @@
 // Decides whether a release fails clearly more often than its predecessor. A fixed margin would reject good releases by chance,
-// so the rule compares Wilson score intervals, which widen as the counts shrink.
+// so the rule compares Wilson score intervals, which widen as the counts shrink. It treats outcomes as independent, so it is quick,
+// but a single burst satisfies it. `burst-rule.ts` builds on it.
 
 import { describeSource, NO_OUTCOMES, type Tallies, type Tally } from './tallies.ts'
 
@@ -10,13 +11,19 @@ export interface Comparison {
 }
 
 export const MIN_FAILURES = 5
-/** Fewer outcomes than this are no baseline, and prove no release. It is the smallest count whose interval can lie above one half. */
+/** Fewer outcomes than this are no baseline, and prove no release. It is the smallest count whose interval can lie above one half. @internal */
 export const MIN_OUTCOMES = 10
 /** The width of an interval, in standard deviations. */
 const Z = 3
 /** The gap between the two intervals. */
 const MARGIN = 0.02
 const LIMIT_WITHOUT_BASELINE = 0.5
+/** A doubt only causes a warning, so it needs less evidence. */
+const DOUBT_Z = 1
+const DOUBT_WITHOUT_BASELINE = 0.25
+
+const RISE = 'the new release fails more often'
+const DOUBT = 'the new release may fail more often, but the evidence is too thin to reject it'
 
 export function isClearRise(before: Tally, after: Tally): boolean {
   if (after.failures < MIN_FAILURES) return false
@@ -24,11 +31,29 @@ export function isClearRise(before: Tally, after: Tally): boolean {
   return boundOf(after, -Z) > limit
 }
 
-/** Describes the first source whose failures have clearly risen. @internal */
-export function findRise(comparison: Comparison): string | undefined {
-  const { before, after } = comparison
-  const source = Object.keys(after).find(each => isClearRise(before[each] ?? NO_OUTCOMES, after[each]!))
-  return source && `the new release fails more often: ${describeRates(source, comparison)}`
+/** Lists the sources whose failures have clearly risen. @internal */
+export function risenSources({ before, after }: Comparison): readonly string[] {
+  return Object.keys(after).filter(each => isClearRise(before[each] ?? NO_OUTCOMES, after[each]!))
+}
+
+/** @internal */
+export function describeRise(source: string, comparison: Comparison): string {
+  return `${RISE}: ${describeRates(source, comparison)}`
+}
+
+/** Describes the first source whose failures have probably risen. It is for a release that was not rejected. @internal */
+export function findDoubt(comparison: Comparison): string | undefined {
+  const source = Object.keys(comparison.after).find(each => {
+    const before = comparison.before[each] ?? NO_OUTCOMES
+    const limit = before.count === 0 ? DOUBT_WITHOUT_BASELINE : boundOf(before, DOUBT_Z) + MARGIN
+    return boundOf(comparison.after[each]!, -DOUBT_Z) > limit
+  })
+  return source && `${DOUBT}: ${describeRates(source, comparison)}`
+}
+
+/** Whether this warning of a restart is a rise or a doubt. Agents and hubs pass their warnings on as text. @internal */
+export function warnsOfFailures(warning: string): boolean {
+  return warning.includes(RISE) || warning.includes(DOUBT)
 }
 
 /** Whether the new replicas have had enough outcomes for the rule to reject a release that always fails. @internal */

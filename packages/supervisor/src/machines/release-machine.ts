@@ -3,88 +3,15 @@
 
 import { assert, type Machine } from '@conclave/core'
 import { BootTrial } from './boot-trial.ts'
-import type { Comparison } from './failure-rule.ts'
+import { CatchUp } from './catch-up.ts'
 import { describeRelease, type CommittedRelease, type Fallback, type RolloutInfo } from './status.ts'
 import { haveSameRecipe, type Release } from './release.ts'
 import { findUnmovedLink, MixedReleases, type FleetReleases } from './mixed-releases.ts'
+import type { BakeReport, ReleaseEffect, ReleaseEvent, RestartOrder } from './release-events.ts'
 import { ReleaseJudge } from './release-judge.ts'
 import type { ReplicaView } from './replica-machine.ts'
-import type { TableView } from './replica-table.ts'
-import { firstFailure, type Rollout, type RolloutEffect } from './rollout-machine.ts'
-import type { Tallies } from './tallies.ts'
-
-export interface RestartOrder {
-  readonly id: string
-  readonly trialMs: number
-  /** If this is set, a clear rise of failures fails the restart. The host waits this long only if it decides alone. */
-  readonly bakeMs?: number | undefined
-  /** The caller will commit the restart for all hosts. Otherwise this agent decides alone. */
-  readonly awaitsCommit: boolean
-  /** The restart covers only some hosts. */
-  readonly isCanary: boolean
-}
-
-/** The release with which an agent starts. */
-export interface FirstRelease {
-  readonly release: Release
-  /** The last good release, if no restart has accepted `release`. */
-  readonly fallback?: Release | undefined
-  /** Why the agent cannot start the release on disk. */
-  readonly problem?: string | undefined
-  /** Why the agent does not try the release on disk. */
-  readonly skipped?: { readonly reason: string; readonly isExpected: boolean } | undefined
-}
-
-/** The outcomes of the latest restart with `bakeMs`. @internal */
-export interface BakeReport extends Comparison {
-  readonly id: string
-}
-
-export type ReleaseEvent =
-  /** The first release. `settledId` is the fleet's last full restart, if this release is known to belong to it. */
-  | ({ readonly type: 'started'; readonly settledId: string | undefined } & FirstRelease)
-  | ({ readonly type: 'restart' } & RestartOrder)
-  /** Answers `resolve` with the release on disk, or with the reason why it cannot be read. */
-  | { readonly type: 'resolved'; readonly release: Release | string; readonly warnings: readonly string[] }
-  /** The caller has ended the restart, or has gone. */
-  | { readonly type: 'outcome'; readonly id: string; readonly isCommitted: boolean }
-  | ({ readonly type: 'fleetReleases' } & FleetReleases)
-  /** A replica of this release has had these outcomes. */
-  | { readonly type: 'counted'; readonly release: Release | undefined; readonly tallies: Tallies }
-  /** The traffic meter has made a report, which `bake` can join without a further write. */
-  | { readonly type: 'metered' }
-  | Extract<RolloutEffect, { type: 'failed' | 'finished' }>
-  /** The table may have changed, or `wakeAtMs` has come. */
-  | { readonly type: 'changed' }
-
-export type ReleaseEffect =
-  | { readonly type: 'resolve' }
-  | { readonly type: 'rollOut'; readonly rollout: Rollout }
-  | { readonly type: 'cancel' }
-  /** This host's result. A later failure revises a success until the commit. */
-  | {
-      readonly type: 'answer'
-      readonly id: string
-      readonly failure?: string
-      readonly warnings: readonly string[]
-    }
-  | { readonly type: 'rollingBack'; readonly to: Release; readonly failure: string }
-  /** The failures have risen soon after a commit. */
-  | { readonly type: 'warn'; readonly warning: string }
-  /** The restart is over here, including its rollback. */
-  | {
-      readonly type: 'settled'
-      readonly id: string
-      readonly failure: string | undefined
-      readonly warnings: readonly string[]
-    }
-  /** For the next start of the agent. A release counts as rejected until its commit. With `mayRetry`, that start tries it again. */
-  | {
-      readonly type: 'remember'
-      readonly good: Release
-      readonly rejected?: Release
-      readonly mayRetry?: boolean
-    }
+import type { TableView, Trust } from './replica-table.ts'
+import { firstFailure, type Rollout } from './rollout-machine.ts'
 
 interface Restart extends RestartOrder {
   /** `watching`: all replicas are replaced, but the lead has moved within the last trial period, or the release bakes. `converging`: after the commit. */
@@ -98,9 +25,6 @@ interface Restart extends RestartOrder {
   watchUntilMs?: number
 }
 
-/** How often an agent that has missed a restart looks whether its link names the committed folder. */
-export const CATCH_UP_INTERVAL_MS = 5_000
-const CATCH_UP_TRIAL_MS = 2_000
 const BOOT_ROLLBACK: RestartOrder = { id: 'boot', trialMs: 0, awaitsCommit: false, isCanary: false }
 
 const OWN_FOLDER =
@@ -113,7 +37,10 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
   good: Release | undefined
   /** Set until the next commit. */
   fallback: Fallback | undefined
+  /** The target of the latest rollback, until the next restart. */
+  #rollbackTo: Release | undefined
   readonly #table: TableView
+  readonly #catchUp = new CatchUp()
   readonly #mixed = new MixedReleases()
   readonly #judge = new ReleaseJudge()
   #wakeAtMs: number | undefined
@@ -125,12 +52,7 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
   /** The release of the latest restart, whatever its outcome. */
   #attempted: Release | undefined
   #fleet: FleetReleases = { last: undefined, others: [], comparesFolders: false, isRestarting: false }
-  /** The latest full restart that needs no catching up. */
-  #settledId: string | undefined
-  #catchUpAtMs = 0
   #nowMs = 0
-  /** Why this host does not run the release of the last full restart. */
-  #whyBehind: string | undefined
   #failedRollback: string | undefined
   /** The IDs of the replicas that lead, and the time of their last change. */
   #leaders = { ids: '', sinceMs: -Infinity }
@@ -163,8 +85,20 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
     return this.#bootTrial !== undefined || this.good?.info.isCanary === true
   }
 
+  /** See `ReplicaTable.trust`. A failure counts at once, although the rollback may have to wait for the caller. */
+  get trust(): Trust {
+    const { failure, release } = this.#current ?? {}
+    const willRollBack = failure !== undefined && release !== undefined && this.#canRollBack(release)
+    return { suspect: this.#judge.suspect, rollbackTo: willRollBack ? this.good : this.#rollbackTo }
+  }
+
+  /** The baseline's 99th percentile. */
+  get p99Ms(): number | undefined {
+    return this.#judge.p99Ms
+  }
+
   get committed(): CommittedRelease | undefined {
-    return this.good && { release: this.good.info, settledId: this.#settledId }
+    return this.good && { release: this.good.info, settledId: this.#catchUp.settledId }
   }
 
   /** Names the files on disk, which a replica has just been started from. */
@@ -201,7 +135,8 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
       mixed:
         this.#bootProblem ??
         findUnmovedLink(own, { ...this.#fleet, isRestarting }) ??
-        (mixed && `${mixed}; ${this.#whyBehind ?? 'restart the program to give all replicas one release'}`),
+        (mixed &&
+          `${mixed}; ${this.#catchUp.whyBehind ?? 'restart the program to give all replicas one release'}`),
     }
   }
 
@@ -223,15 +158,16 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
     switch (event.type) {
       case 'started':
         this.good = event.release
-        this.#settledId = event.settledId
+        this.#catchUp.settledId = event.settledId
         this.#bootTrial = event.fallback && new BootTrial(event.release, event.fallback)
         if (event.problem !== undefined) this.#bootProblem = this.#noteFallback(event.problem)
         if (event.skipped !== undefined) this.#noteFallback(event.skipped.reason, event.skipped.isExpected)
         return []
       case 'counted':
-        this.#judge.count(event.release, event.tallies, nowMs)
+        this.#judge.count(event.release, event.outcomes, nowMs)
         return []
       case 'metered':
+        this.#judge.measure(nowMs)
         this.#reportBake()
         return []
       case 'restart':
@@ -258,11 +194,16 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
     const rise = this.#judge.findRise(nowMs, restart?.phase === 'watching' && nowMs >= restart.watchUntilMs!)
     const effects = rise === undefined ? this.#watchBoot(nowMs) : this.#onRise(rise)
     if (effects.length > 0) return effects
+    const isSuspect = this.#judge.suspect !== undefined
+    if (isSuspect !== (this.bake?.isSuspect === true)) {
+      this.bake = { id: this.bake!.id, ...this.#judge.comparison, ...(isSuspect && { isSuspect }) }
+      return [{ type: 'suspicion', isSuspect }]
+    }
     if (restart === undefined) return this.#begin(nowMs)
     if (restart.phase !== 'watching' && restart.phase !== 'passed') return []
     const failure = restart.failure === undefined ? firstFailure(restart.successors) : undefined
     if (failure !== undefined) return this.#stop(restart, failure)
-    if (restart.phase === 'passed') return []
+    if (restart.phase === 'passed' || isSuspect) return []
     if (nowMs < restart.watchUntilMs!) {
       this.#wakeAtMs = restart.watchUntilMs
       return []
@@ -302,7 +243,8 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
 
   #reportBake(): void {
     const { id, bakeMs, release } = this.#current ?? {}
-    if (bakeMs !== undefined && release !== undefined) this.bake = { id: id!, ...this.#judge.comparison }
+    if (bakeMs === undefined || release === undefined) return
+    this.bake = { ...this.bake, id: id!, ...this.#judge.comparison }
   }
 
   /** Rolls the release of a `BootTrial` back, unless a restart is about to decide. */
@@ -321,7 +263,7 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
     const description = this.#noteFallback(failure)
     if (crash !== undefined) this.#bootProblem = description
     this.#current = { ...BOOT_ROLLBACK, phase: 'rollingBack', release, failure, successors: [], warnings: [] }
-    return [remember, { type: 'rollingBack', to: trial.fallback, failure }, this.#convergeOn(trial.fallback)]
+    return [remember, ...this.#rollBack(trial.fallback, failure)]
   }
 
   #isRejectedElsewhere({ release: { info } }: BootTrial): boolean {
@@ -332,7 +274,7 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
   #endBootTrial({ release, fallback }: BootTrial, mayRetry: boolean = false): ReleaseEffect {
     this.#bootTrial = undefined
     this.good = fallback
-    this.#settledId = fallback.info.restartId
+    this.#catchUp.settledId = fallback.info.restartId
     return { type: 'remember', good: fallback, rejected: release, mayRetry }
   }
 
@@ -345,31 +287,13 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
 
   #begin(nowMs: number): readonly ReleaseEffect[] {
     if (this.good === undefined) return []
-    const [next = this.#catchUp(nowMs), ...rest] = this.#queue
+    const missed = this.#queue.length > 0 ? {} : this.#catchUp.next(this.#fleet, this.#isPinned, nowMs)
+    const [next = missed.order, ...rest] = this.#queue
+    this.#wakeAtMs = missed.wakeAtMs
     if (next === undefined) return []
     this.#queue = rest
     this.#current = { ...next, phase: 'resolving', successors: [], warnings: [] }
     return [{ type: 'resolve' }]
-  }
-
-  /** Returns a restart if the fleet has committed one without this host. */
-  #catchUp(nowMs: number): (RestartOrder & Pick<Restart, 'folder'>) | undefined {
-    const { last, isRestarting } = this.#fleet
-    if (last === undefined || last.id === this.#settledId || isRestarting) return undefined
-    if (!this.#isPinned || last.folder === undefined) {
-      this.#whyBehind = 'this host took no part in the last restart, so deploy to it and restart the program'
-      return undefined
-    }
-    if (nowMs >= this.#catchUpAtMs)
-      return {
-        id: last.id,
-        folder: last.folder,
-        trialMs: CATCH_UP_TRIAL_MS,
-        awaitsCommit: false,
-        isCanary: false,
-      }
-    this.#wakeAtMs = this.#catchUpAtMs
-    return undefined
   }
 
   #onResolved(
@@ -378,11 +302,7 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
     nowMs: number,
   ): readonly ReleaseEffect[] {
     const { id, folder, isCanary, trialMs } = restart
-    if (folder !== undefined && (typeof onDisk === 'string' || onDisk.info.folder !== folder)) {
-      const obstacle =
-        typeof onDisk === 'string' ? onDisk : `its folder is ${onDisk.info.folder}, not ${folder}`
-      this.#whyBehind = `this host took no part in the last restart, and cannot catch up: ${obstacle}`
-      this.#catchUpAtMs = nowMs + CATCH_UP_INTERVAL_MS
+    if (folder !== undefined && !this.#catchUp.accepts(onDisk, folder, nowMs)) {
       this.#current = undefined
       return []
     }
@@ -391,11 +311,12 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
       return [...this.#fail(restart, `the restart has not begun: ${onDisk}`), ...this.#settle(restart)]
     if (restart.failure !== undefined) return this.#settle(restart)
     // One attempt is enough, so that a release that fails here causes no loop.
-    if (folder !== undefined) this.#settledId = id
+    if (folder !== undefined) this.#catchUp.settledId = id
     const release = { ...onDisk, info: { ...onDisk.info, restartId: id, ...(isCanary && { isCanary }) } }
     Object.assign(restart, { phase: 'replacing', release })
     this.#attempted = release
-    this.#judge.begin(release, nowMs)
+    this.#rollbackTo = undefined
+    this.#judge.begin(release, restart, nowMs)
     this.#reportBake()
     const rollout: Rollout = { kind: 'restart', trialMs, takesTurns: folder !== undefined }
     if (!this.#isPinned) return [{ type: 'rollOut', rollout }]
@@ -459,8 +380,8 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
     const good = restart.release!
     this.good = good
     // A canary is the operator's choice, so no catching up may replace it.
-    this.#settledId = restart.isCanary ? this.#fleet.last?.id : restart.id
-    this.#whyBehind = this.#bootTrial = this.#bootProblem = this.fallback = undefined
+    this.#catchUp.settledId = restart.isCanary ? this.#fleet.last?.id : restart.id
+    this.#catchUp.whyBehind = this.#bootTrial = this.#bootProblem = this.fallback = undefined
     restart.failure = undefined
     this.#reportBake()
     this.#judge.commit(this.#nowMs)
@@ -477,24 +398,28 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
     const remember =
       trial !== undefined && this.#isRejectedElsewhere(trial) ? [this.#endBootTrial(trial)] : []
     const [good, release] = [this.good!, restart.release!]
-    if (restart.folder !== undefined) this.#whyBehind = `this host has failed to catch up: ${restart.failure}`
+    if (restart.folder !== undefined)
+      this.#catchUp.whyBehind = `this host has failed to catch up: ${restart.failure}`
     const isInPlace = good.path === release.path
-    const hasSameRecipe = haveSameRecipe(good, release)
     if (isInPlace)
       restart.warnings.push(
-        hasSameRecipe
+        haveSameRecipe(good, release)
           ? `the code was changed in place, so it cannot be rolled back, and only variables could be; ${OWN_FOLDER}`
           : 'only the variables could be rolled back, because both releases have the same folder',
       )
     const answer = isInPlace ? [this.#answer(restart)] : []
-    if (isInPlace && hasSameRecipe) return [...answer, ...this.#settle(restart)]
+    if (!this.#canRollBack(release)) return [...answer, ...this.#settle(restart)]
     restart.phase = 'rollingBack'
-    return [
-      ...remember,
-      ...answer,
-      { type: 'rollingBack', to: good, failure: restart.failure! },
-      this.#convergeOn(good),
-    ]
+    return [...remember, ...answer, ...this.#rollBack(good, restart.failure!)]
+  }
+
+  #canRollBack(release: Release): boolean {
+    return this.#isPinned && !(this.good!.path === release.path && haveSameRecipe(this.good!, release))
+  }
+
+  #rollBack(to: Release, failure: string): readonly ReleaseEffect[] {
+    this.#rollbackTo = to
+    return [{ type: 'rollingBack', to, failure }, this.#convergeOn(to)]
   }
 
   #convergeOn(release: Release): ReleaseEffect {
@@ -524,7 +449,7 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
       good: this.good?.info,
       progress: this.progress,
       queued: this.#queue.length,
-      settledId: this.#settledId,
+      settledId: this.#catchUp.settledId,
     }
   }
 }

@@ -1,4 +1,5 @@
-// Chooses the replicas to replace although they run: those above the memory limit, and with `failOpen` those that fail their check.
+// Chooses the replicas to replace although they run: those above the memory limit, those that a failed rollback has left, and with
+// `failOpen` those that fail their check.
 
 import type { ReplicaView } from './replica-machine.ts'
 import type { TableView } from './replica-table.ts'
@@ -6,9 +7,13 @@ import type { TableView } from './replica-table.ts'
 /** The pause after the successor of a repair has failed. */
 export const RETRY_DELAY_MS = 30_000
 
+/** The pause after a failed rollback. It doubles up to `RETRY_DELAY_MS`. */
+export const FIRST_ROLLBACK_DELAY_MS = 2_000
+
 export interface Repair {
   readonly replica: ReplicaView
-  readonly cause: 'check' | 'memory'
+  /** `retry`: the replica runs a rejected release. */
+  readonly cause: 'check' | 'memory' | 'retry'
   readonly problem: string
   /** The replica is needed, so it stays until its successor is fit. */
   readonly needsOverlap: boolean
@@ -22,6 +27,8 @@ export class Repairs {
   #pausedUntilMs = -Infinity
   /** The replica that was stopped last. The next stop waits for its successor. */
   #stopped: ReplicaView | undefined
+  /** Set from a failed rollback until the next rollout. */
+  #retry: { readonly atMs: number; readonly delayMs: number } | undefined
 
   constructor(table: TableView) {
     this.#table = table
@@ -29,7 +36,8 @@ export class Repairs {
 
   /** When a paused repair is due. */
   wakeAtMs(nowMs: number): number | undefined {
-    return this.#pausedUntilMs > nowMs ? this.#pausedUntilMs : undefined
+    const times = [this.#pausedUntilMs, this.#retry?.atMs ?? -Infinity].filter(atMs => atMs > nowMs)
+    return times.length === 0 ? undefined : Math.min(...times)
   }
 
   onMeasured(memory: ReadonlyMap<number, number>): void {
@@ -46,6 +54,16 @@ export class Repairs {
 
   pause(nowMs: number): void {
     this.#pausedUntilMs = nowMs + RETRY_DELAY_MS
+  }
+
+  /** A rollback, or its retry, has failed. */
+  retryLater(nowMs: number): void {
+    const delayMs = Math.min(2 * (this.#retry?.delayMs ?? FIRST_ROLLBACK_DELAY_MS / 2), RETRY_DELAY_MS)
+    this.#retry = { atMs: nowMs + delayMs, delayMs }
+  }
+
+  cancelRetries(): void {
+    this.#retry = undefined
   }
 
   onStopped(replica: ReplicaView): void {
@@ -74,13 +92,24 @@ export class Repairs {
           return { replica, cause: 'check', problem: replica.problem!, needsOverlap: ready.length === 0 }
         }),
     ]
-    return repairs.find(({ needsOverlap }) => !needsOverlap || nowMs >= this.#pausedUntilMs)
+    const due = repairs.find(({ needsOverlap }) => !needsOverlap || nowMs >= this.#pausedUntilMs)
+    return due ?? this.#nextRetry(nowMs)
+  }
+
+  #nextRetry(nowMs: number): Repair | undefined {
+    const table = this.#table
+    if (nowMs < (this.#retry?.atMs ?? Infinity)) return undefined
+    const [replica] = table.wanted
+      .filter(each => each.isUp && table.isRejected(each) && (table.settings.overlap ?? each.endpoint))
+      .sort((a, b) => a.reports.leads.length - b.reports.leads.length)
+    return replica && { replica, cause: 'retry', problem: 'its release was rejected', needsOverlap: true }
   }
 
   /** Whether a repair that cannot overlap may stop its replica. The memory limit protects the host, so it always may. */
   mayStopFirst({ replica, cause }: Repair): boolean {
     const { wanted } = this.#table
-    return cause === 'memory' || (replica.isFailing && wanted.length > 1 && wanted.every(({ isUp }) => isUp))
+    if (cause !== 'check') return cause === 'memory'
+    return replica.isFailing && wanted.length > 1 && wanted.every(({ isUp }) => isUp)
   }
 
   get #awaitsSuccessor(): boolean {

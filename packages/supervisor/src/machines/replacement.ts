@@ -23,8 +23,8 @@ export type ReplacementEffect =
   | { readonly type: 'stop'; readonly replica: ReplicaView; readonly problem?: string | undefined }
 
 export interface ReplacementPlan {
-  /** `check` and `memory` are repairs. They end without a successor if the program allows no overlap. */
-  readonly cause: 'restart' | 'converge' | 'check' | 'memory'
+  /** `check`, `memory` and `retry` are repairs. They end without a successor if the program allows no overlap. */
+  readonly cause: 'restart' | 'converge' | 'check' | 'memory' | 'retry'
   readonly trialMs: number
   /** Default: the release that the healer would start. */
   readonly release?: Release | undefined
@@ -87,7 +87,12 @@ export class Replacement {
   }
 
   get #isRepair(): boolean {
-    return this.#plan.cause === 'check' || this.#plan.cause === 'memory'
+    return this.#plan.cause !== 'restart' && this.#plan.cause !== 'converge'
+  }
+
+  /** A paused restart takes no further old replica out of service. */
+  get #isPaused(): boolean {
+    return this.#plan.cause === 'restart' && this.#table.trust.suspect !== undefined
   }
 
   /** Whether the healer's next launch in this place is the successor. */
@@ -116,8 +121,11 @@ export class Replacement {
         return this.#beginTrial(phase.isBeside, nowMs)
       case 'trial':
         return this.#judge(phase, nowMs)
-      case 'retiring':
-        return this.#table.running.has(phase.surplus.id) ? undefined : this.#finish()
+      case 'retiring': {
+        // A rollback does not wait for the drain of a replaced replica, because rejected replicas would serve meanwhile.
+        const mayOverlap = phase.surplus.isInstalled && this.#table.trust.rollbackTo !== undefined
+        return this.#table.running.has(phase.surplus.id) && !mayOverlap ? undefined : this.#finish()
+      }
       case 'done':
         return undefined
     }
@@ -130,7 +138,7 @@ export class Replacement {
     return beside === undefined ? this.#finish() : this.#retire(beside)
   }
 
-  #launch(nowMs: number): readonly ReplacementEffect[] {
+  #launch(nowMs: number): readonly ReplacementEffect[] | undefined {
     const table = this.#table
     const { place, isUp } = this.#old
     const { cause, release, takesTurns } = this.#plan
@@ -140,7 +148,9 @@ export class Replacement {
     if (present === undefined) return this.#finish()
     if (cause === 'converge' && present.release === release && present.ending === undefined)
       return this.#try(present, nowMs)
-    if (isUp && table.hasSparePort && (table.settings.overlap ?? listens)) {
+    const overlaps = isUp && (table.settings.overlap ?? listens)
+    if (this.#isPaused || (overlaps && !table.hasSparePort && table.hasRetiring)) return undefined
+    if (overlaps && table.hasSparePort) {
       this.#phase = { name: 'launching', isBeside: true }
       const atLeast = listens ? Stage.listens : Stage.runs
       return [{ type: 'launchBeside', place, release, atLeast, mayHang: cause === 'check' }]
@@ -200,6 +210,7 @@ export class Replacement {
       return undefined
     }
     if (next.isInstalled) return this.#tryShards(trial, present, nowMs)
+    if (this.#isPaused && trial.leaderTrial === undefined && trial.shardTrial === undefined) return undefined
     if (
       trial.leaderTrial === undefined &&
       this.#plan.cause === 'restart' &&
@@ -224,6 +235,7 @@ export class Replacement {
     // The old leader stays, because the handover may well work once the servers are back.
     if (this.warning !== undefined && !this.#table.hasServers)
       return this.#fail('no server could be reached for its trial as leader')
+    if (this.#isPaused && trial.shardTrial === undefined) return undefined
     return this.#tryShards(trial, present, nowMs)
   }
 

@@ -36,6 +36,14 @@ export interface LaunchOptions {
   readonly mayHang?: boolean | undefined
 }
 
+/** What a restart has found out about the releases of this host. */
+export interface Trust {
+  /** The restart pauses until the verdict on this release. */
+  readonly suspect?: Release | undefined
+  /** All other releases are rejected. */
+  readonly rollbackTo?: Release | undefined
+}
+
 /** The two replicas of a leader trial. */
 interface Relief {
   readonly old: ReplicaView
@@ -56,6 +64,9 @@ export interface TableView extends Readonly<
     | 'hasSparePort'
     | 'hasServers'
     | 'hasTurn'
+    | 'trust'
+    | 'isRejected'
+    | 'hasRetiring'
     | 'isReadyElsewhere'
   >
 > {
@@ -82,6 +93,7 @@ export class ReplicaTable {
   isReadyElsewhere = false
   /** Whether this host holds the fleet's lock for stopping a replica. */
   hasTurn = false
+  trust: Trust = {}
   #lastRelief: Relief | undefined
   #launches = 0
   #sendsReady = false
@@ -110,8 +122,21 @@ export class ReplicaTable {
   get routed(): readonly ReplicaView[] {
     const relief = this.#relief
     const ready = this.ready.filter(replica => replica !== relief?.old)
-    if (ready.length > 0) return ready
-    return relief === undefined ? this.wanted.filter(({ isFallback }) => isFallback) : [relief.successor]
+    if (relief === undefined)
+      return ready.length > 0 ? ready : this.wanted.filter(({ isFallback }) => isFallback)
+    const others = ready.length > 0 ? ready : [relief.successor]
+    // The old leader has survived its handover, and may be the only replica that is not a suspect.
+    const isNeeded = this.trust.suspect !== undefined && this.standby?.state === 'ready'
+    return isNeeded && relief.old.reports.leads.length === 0 ? [...others, relief.old] : others
+  }
+
+  isRejected({ release }: ReplicaView): boolean {
+    return this.trust.rollbackTo !== undefined && release !== this.trust.rollbackTo
+  }
+
+  /** Whether a replica still runs although its successor has taken its place. */
+  get hasRetiring(): boolean {
+    return [...this.running.values()].some(each => each.isInstalled && this.placeOf(each) === undefined)
   }
 
   /** The old replica of a leader trial, once it has drained. The port retries a request there if the successor dies. */

@@ -95,6 +95,7 @@ export class RolloutMachine implements Machine<RolloutEvent, RolloutEffect> {
       case 'rollOut':
         assert(this.#rollout === undefined, 'rollouts take turns')
         this.#rollout = this.#begin(event.rollout)
+        this.#repairs.cancelRetries()
         if (current === undefined) return []
         // The successor of a repair runs the old release, and may hang for as long as an outage lasts.
         this.#current = { replacement: current.replacement }
@@ -142,9 +143,11 @@ export class RolloutMachine implements Machine<RolloutEvent, RolloutEffect> {
         return [...(this.#current?.replacement.abort() ?? []), { type: 'failed', failure: rollout.failure }]
     }
     if (this.#current !== undefined) return this.#continue(this.#current, nowMs)
-    if (rollout !== undefined) return this.#replaceNext(rollout)
+    if (rollout !== undefined) return this.#replaceNext(rollout, nowMs)
     if (repair === undefined) return undefined
-    const { replica, cause, problem } = repair
+    const { replica, cause } = repair
+    // A rejected replica has not failed.
+    const problem = cause === 'retry' ? undefined : repair.problem
     this.#current = {
       replacement: new Replacement(this.#table, replica, { cause, problem, trialMs: 0 }),
       repair,
@@ -169,17 +172,21 @@ export class RolloutMachine implements Machine<RolloutEvent, RolloutEffect> {
     }
     if (repair === undefined || !repair.replica.isUp) return []
     if (next === undefined && this.#repairs.mayStopFirst(repair)) return [this.#stop(repair)]
-    this.#repairs.pause(nowMs)
+    if (repair.cause === 'retry') this.#repairs.retryLater(nowMs)
+    else this.#repairs.pause(nowMs)
     return failure === undefined ? [] : [{ type: 'spared', repair, failure }]
   }
 
-  #replaceNext(rollout: RunningRollout): readonly RolloutEffect[] {
+  #replaceNext(rollout: RunningRollout, nowMs: number): readonly RolloutEffect[] | undefined {
     // Leadership can move during the rollout, so each step chooses again.
     const [old] = this.#table.wanted
       .filter(({ place }) => !rollout.isDone(place))
       .sort((a, b) => rankOf(a) - rankOf(b))
     if (rollout.failure !== undefined || old === undefined) {
       const { failure, successors, warnings } = rollout
+      const isRollback = rollout.kind === 'converge' && this.#table.trust.rollbackTo !== undefined
+      if (isRollback && failure === undefined && this.#table.hasRetiring) return undefined
+      if (isRollback && failure !== undefined) this.#repairs.retryLater(nowMs)
       this.#rollout = undefined
       return [{ type: 'finished', failure, successors, warnings }]
     }

@@ -7,9 +7,11 @@ import { assert, type Endpoint, type Machine, type Random } from '@conclave/core
 import { USAGE_EXIT_CODE } from './ending.ts'
 import { FailureHistory } from './failure-history.ts'
 import { HealerMachine, type HealerDecision, type HealerEvent } from './healer-machine.ts'
-import type { Latencies } from './latencies.ts'
+import { waitLimitsOf, type PortCounts, type WaitLimits } from './outcomes.ts'
+import { restrictionOf, type Restriction } from './restriction.ts'
 import type { Release } from './release.ts'
-import { ReleaseMachine, type ReleaseEffect, type ReleaseEvent } from './release-machine.ts'
+import type { ReleaseEffect, ReleaseEvent } from './release-events.ts'
+import { ReleaseMachine } from './release-machine.ts'
 import type { Repair } from './repairs.ts'
 import type { ReplicaEffect, ReplicaEvent } from './replica-events.ts'
 import type { ReplicaView } from './replica-machine.ts'
@@ -39,13 +41,8 @@ export type SupervisorEvent =
   | { readonly type: 'released'; readonly id: number }
   /** A replica without a pinned release starts from these files. */
   | { readonly type: 'located'; readonly id: number; readonly onDisk: Release }
-  /** The stable port has passed these responses on. `id` is absent if their replica has ended. */
-  | {
-      readonly type: 'answered'
-      readonly id: number | undefined
-      readonly failures: number
-      readonly latencies: Latencies
-    }
+  /** The stable port has counted these requests. `id` is absent if their replica has ended. */
+  | ({ readonly type: 'answered'; readonly id: number | undefined } & PortCounts)
   | Extract<RolloutEvent, { type: 'measured' }>
   | Exclude<ReleaseEvent, { type: 'failed' | 'finished' | 'changed' | 'counted' | 'metered' }>
   /** Answers `askTurn`. */
@@ -62,7 +59,9 @@ export type SupervisorEffect =
       readonly type: 'route'
       readonly endpoints: readonly Endpoint[]
       readonly standby: Endpoint | undefined
+      readonly restriction: Restriction | undefined
     }
+  | { readonly type: 'limitWaits'; readonly limits: WaitLimits }
   | { readonly type: 'closePort' | 'openPort' }
   | ({ readonly type: 'decided' } & HealerDecision)
   | Extract<RolloutEffect, { type: 'repairing' | 'spared' | 'handOver' | 'askTurn' }>
@@ -92,6 +91,8 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
   #port: 'open' | 'closing' | 'closed'
   #routes: readonly Endpoint[] = []
   #standby: Endpoint | undefined
+  #restriction: Restriction | undefined
+  #waitLimits = waitLimitsOf()
   #isNeeded = false
   #hadReady = false
   #wantsTurn = false
@@ -149,6 +150,7 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
     if (this.#life === 'closing') this.#close()
     this.#table.prune()
     this.#route()
+    this.#limitWaits()
     return this.#effects
   }
 
@@ -176,9 +178,9 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
           this.#onReplicaEvent(table.running.get(id), { type: 'measured', memoryBytes })
         return void this.#roll(event)
       case 'answered': {
-        const tallies = this.#meter.countResponses(event.failures, event.latencies, this.#nowMs)
+        const outcomes = this.#meter.countRequests(event, this.#nowMs)
         const replica = event.id === undefined ? undefined : table.running.get(event.id)
-        return void this.#deploy({ type: 'counted', release: replica?.release, tallies })
+        return void this.#deploy({ type: 'counted', release: replica?.release, outcomes })
       }
       case 'located':
         table.running.get(event.id)!.release = this.#releases.identify(event.onDisk)
@@ -210,8 +212,8 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
   #onReplicaEvent(replica: ReplicaView | undefined, event: ReplicaEvent): void {
     if (replica === undefined || replica.state === 'exited') return
     if (event.type === 'reported' && event.report.type === 'attempts') {
-      const tallies = this.#meter.countAttempts(event.report, this.#nowMs)
-      return void this.#deploy({ type: 'counted', release: replica.release, tallies })
+      const outcomes = this.#meter.countAttempts(event.report, this.#nowMs)
+      return void this.#deploy({ type: 'counted', release: replica.release, outcomes })
     }
     this.#tell(replica, event)
     if (event.type === 'probed') this.#roll({ type: 'probed', replica, listens: event.host !== undefined })
@@ -273,6 +275,7 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
   #deploy(event: ReleaseEvent): boolean {
     if (this.#life !== 'open') return false
     const effects = this.#releases.step({ ...event, nowMs: this.#nowMs })
+    this.#table.trust = this.#releases.trust
     for (const effect of effects) {
       if (effect.type === 'rollOut' || effect.type === 'cancel') this.#roll(effect)
       else this.#effects.push(effect)
@@ -378,16 +381,27 @@ export class SupervisorMachine implements Machine<SupervisorEvent, SupervisorEff
 
   #route(): void {
     if (!this.#table.settings.hasStablePort) return
-    const endpoints = this.#table.routed.map(({ endpoint }) => endpoint!)
+    const { routed } = this.#table
+    const endpoints = routed.map(({ endpoint }) => endpoint!)
     const standby = this.#table.standby?.endpoint
-    if (!isSameList(endpoints, this.#routes) || standby !== this.#standby)
-      this.#effects.push({ type: 'route', endpoints, standby })
+    const restriction = restrictionOf(routed, this.#table)
+    const isSameRestriction = JSON.stringify(restriction) === JSON.stringify(this.#restriction)
+    if (!isSameList(endpoints, this.#routes) || standby !== this.#standby || !isSameRestriction)
+      this.#effects.push({ type: 'route', endpoints, standby, restriction })
+    this.#restriction = restriction
     this.#standby = standby
     this.#routes = endpoints
     const isWanted = this.#life === 'open' && (sizeOf(this.desire ?? NOTHING) > 0 || this.#isKeeping)
     if (this.#port === 'open' || !isWanted || endpoints.length === 0) return
     this.#port = 'open'
     this.#effects.push({ type: 'openPort' })
+  }
+
+  #limitWaits(): void {
+    const limits = waitLimitsOf(this.#releases.p99Ms)
+    if (limits.abandonedMs !== this.#waitLimits.abandonedMs)
+      this.#effects.push({ type: 'limitWaits', limits })
+    this.#waitLimits = limits
   }
 
   /** The cluster's leader ends last, so that it can record the workers' last results. */

@@ -38,7 +38,12 @@ export function sumTallies(all: readonly Tallies[]): Tallies {
   return Object.fromEntries(sums)
 }
 
-const SLOT_MS = 1_000
+export const SLOT_MS = 1_000
+
+export interface Slot<Value> {
+  readonly atMs: number
+  readonly value: Value
+}
 
 /** Keeps the values of the last `spanMs`. Its memory is bounded, because it merges the values of each second. */
 export class SlidingWindow<Value> {
@@ -59,6 +64,11 @@ export class SlidingWindow<Value> {
 
   sum(nowMs: number, spanMs: number = this.#spanMs): Value {
     return this.#merge(this.#within(spanMs, nowMs).map(({ value }) => value))
+  }
+
+  /** The values of each second that has any, the oldest first. */
+  slots(nowMs: number): readonly Slot<Value>[] {
+    return this.#within(this.#spanMs, nowMs)
   }
 
   isEmpty(nowMs: number): boolean {

@@ -1,6 +1,23 @@
 import type { AttemptsReport } from '@conclave/core'
 import { sumLatencies, type Latencies } from './latencies.ts'
-import { OTHER_TASKS, REQUESTS, SlidingWindow, sourceOfQueue, sumTallies, type Tallies } from './tallies.ts'
+import {
+  countOf,
+  outcomesOfPort,
+  outcomesOfTasks,
+  talliesOf,
+  type Outcomes,
+  type PortCounts,
+} from './outcomes.ts'
+import {
+  NO_OUTCOMES,
+  OTHER_TASKS,
+  REQUESTS,
+  SlidingWindow,
+  sourceOfQueue,
+  sumTallies,
+  type Tallies,
+  type Tally,
+} from './tallies.ts'
 
 /** Views show the outcomes of this time. @internal */
 export const TRAFFIC_WINDOW_MS = 20_000
@@ -12,12 +29,21 @@ export const REPEATED_FAILURE_MS = 120_000
 /** Further queues count together. */
 export const MAX_QUEUES = 20
 
+/** Requests as their users see them. The `failures` include the shed and the unanswered requests. @internal */
+export interface RequestTally extends Tally {
+  readonly shed: number
+  readonly unanswered: number
+}
+
 /** What a host tells others about its recent outcomes. Only add optional fields. @internal */
 export interface HostTraffic {
   /** The time that `tallies` and `latencies` cover. */
   readonly spanMs: number
+  /** Its requests are only the replicas' responses. */
   readonly tallies: Tallies
   readonly latencies: Latencies
+  /** Absent without requests, and up to 0.9.0. */
+  readonly requests?: RequestTally | undefined
   /** Whether the stable port has ever had a request. */
   readonly hasRequests: boolean
   /** By source: when a task has last succeeded, in milliseconds since the Unix epoch. */
@@ -33,28 +59,31 @@ export class TrafficMeter {
   wakeAtMs: number | undefined
   readonly #tallies = new SlidingWindow(TRAFFIC_WINDOW_MS, sumTallies)
   readonly #latencies = new SlidingWindow(TRAFFIC_WINDOW_MS, sumLatencies)
+  readonly #requests = new SlidingWindow(TRAFFIC_WINDOW_MS, sumRequests)
   readonly #queues = new Set<string>()
   readonly #succeededAtMs = new Map<string, number>()
   readonly #failedAgain = new Map<string, { readonly atMs: number; readonly untilMs: number }>()
   #activeSinceMs = 0
   #hasRequests = false
 
-  /** Returns the tallies of the responses. */
-  countResponses(failures: number, latencies: Latencies, nowMs: number): Tallies {
-    const count = Object.values(latencies).reduce((sum, each) => sum + each, 0)
+  countRequests(counts: PortCounts, nowMs: number): Outcomes {
+    const { failures, latencies, shed = 0, unanswered = 0 } = counts
+    const outcomes = outcomesOfPort(counts)
     this.#hasRequests = true
     this.#latencies.add(latencies, nowMs)
-    return this.#count({ [REQUESTS]: { count, failures } }, nowMs)
+    this.#requests.add({ ...(outcomes.tallies[REQUESTS] ?? NO_OUTCOMES), shed, unanswered }, nowMs)
+    this.#count(talliesOf(REQUESTS, countOf(latencies), failures), nowMs)
+    return outcomes
   }
 
-  /** Returns the tallies of the first attempts. */
-  countAttempts(report: AttemptsReport, nowMs: number): Tallies {
+  /** Returns the outcomes of the first attempts. */
+  countAttempts(report: AttemptsReport, nowMs: number): Outcomes {
     const { queue, count, failures, atMs } = report
     if (queue !== undefined && this.#queues.size < MAX_QUEUES) this.#queues.add(queue)
     const source = queue !== undefined && this.#queues.has(queue) ? sourceOfQueue(queue) : OTHER_TASKS
     if (report.hasSucceeded) this.#succeededAtMs.set(source, atMs)
     if (report.hasFailedAgain) this.#failedAgain.set(source, { atMs, untilMs: nowMs + REPEATED_FAILURE_MS })
-    return this.#count(count === 0 ? {} : { [source]: { count, failures } }, nowMs)
+    return outcomesOfTasks(this.#count(talliesOf(source, count, failures), nowMs))
   }
 
   /** Returns whether it has made a new report. */
@@ -63,12 +92,14 @@ export class TrafficMeter {
     for (const [source, { untilMs }] of this.#failedAgain)
       if (untilMs <= nowMs) this.#failedAgain.delete(source)
     const isIdle = this.#tallies.isEmpty(nowMs)
+    const requests = this.#requests.sum(nowMs)
     this.report = {
       spanMs: isIdle
         ? TRAFFIC_WINDOW_MS
         : Math.round(Math.min(TRAFFIC_WINDOW_MS, nowMs - this.#activeSinceMs)),
       tallies: this.#tallies.sum(nowMs),
       latencies: this.#latencies.sum(nowMs),
+      ...(requests.count > 0 && { requests }),
       hasRequests: this.#hasRequests,
       succeededAtMs: Object.fromEntries(this.#succeededAtMs),
       failedAgainAtMs: Object.fromEntries([...this.#failedAgain].map(([source, { atMs }]) => [source, atMs])),
@@ -85,4 +116,10 @@ export class TrafficMeter {
     this.#tallies.add(tallies, nowMs)
     return tallies
   }
+}
+
+/** @internal */
+export function sumRequests(all: readonly RequestTally[]): RequestTally {
+  const sum = (field: keyof RequestTally): number => all.reduce((total, each) => total + each[field], 0)
+  return { count: sum('count'), failures: sum('failures'), shed: sum('shed'), unanswered: sum('unanswered') }
 }

@@ -21,14 +21,21 @@ export type ProgramOptions = (NodeProgram | NodeCommand) & {
   readonly listen?: StablePortOptions | undefined
   readonly openStablePort?: OpenStablePort | undefined
   readonly recipes?: RecipeSource | undefined
-  readonly tapOutput?:
-    ((replica: { readonly place: number; readonly pid: number | undefined }) => OutputTap) | undefined
+  readonly tapOutput?: ((replica: TappedReplica) => OutputTap) | undefined
 }
 
-/** The options that may change while replicas run. */
+/** @internal */
+export interface TappedReplica {
+  readonly place: number
+  readonly pid: number | undefined
+  /** It starts from the last good release, so it is not a restart's new replica. */
+  readonly isLastGood?: boolean | undefined
+}
+
+/** The options that may change while replicas run. Of `listen`, only `uncountedPaths` counts. */
 export type LiveOptions = Pick<
   ProgramOptions,
-  'graceMs' | 'healing' | 'health' | 'leaderTrial' | 'failOpen' | 'overlap' | 'maxMemoryBytes'
+  'graceMs' | 'healing' | 'health' | 'leaderTrial' | 'failOpen' | 'overlap' | 'maxMemoryBytes' | 'listen'
 >
 
 interface CheckedReplica {

@@ -13,7 +13,7 @@ import {
   type Timer,
 } from '@conclave/core'
 import { HealthMonitor } from '@conclave/discovery'
-import type { ProgramOptions } from './program-options.ts'
+import type { ProgramOptions, TappedReplica } from './program-options.ts'
 import type { Recipe, Release } from '../machines/release.ts'
 import type { ReplicaEvent } from '../machines/replica-events.ts'
 import type { ReplicaView } from '../machines/replica-machine.ts'
@@ -46,7 +46,7 @@ export class ReplicaProcess {
   readonly sessions = new ReplicaSessions()
   readonly startedAtMs: number
   readonly #replica: Pick<ReplicaView, 'place' | 'wasUp' | 'release' | 'isInstalled'>
-  readonly #context: ProcessContext
+  readonly #context: ProcessContext & Pick<TappedReplica, 'isLastGood'>
   readonly #emit: (event: ReplicaEvent) => void
   readonly #onLocated: (onDisk: Release) => void
   readonly #answers = new AnswerProbe()
@@ -62,7 +62,7 @@ export class ReplicaProcess {
 
   constructor(
     replica: ReplicaView,
-    context: ProcessContext,
+    context: ProcessContext & Pick<TappedReplica, 'isLastGood'>,
     emit: (event: ReplicaEvent) => void,
     onLocated: (onDisk: Release) => void,
   ) {
@@ -168,7 +168,7 @@ export class ReplicaProcess {
   }
 
   #spawn(links: AgentLinks, recipe: Omit<Recipe, 'folder'>, cwd: string | undefined): NodeProcess {
-    const { options, cluster, platform, files, variables } = this.#context
+    const { options, cluster, platform, files, variables, isLastGood } = this.#context
     const { name } = options
     const { place } = this.#replica
     const { command, conventions } = recipe
@@ -191,7 +191,7 @@ export class ReplicaProcess {
         [AGENT_VERDICTS_VARIABLE]: '1',
       },
       label: name && replicaName(name, place),
-      tapOutput: pid => options.tapOutput?.({ place, pid }),
+      tapOutput: pid => options.tapOutput?.({ place, pid, isLastGood }),
       conventions,
       onReady: () => this.#emit({ type: 'signalled' }),
       askByLink: () => links.askToEnd(),

@@ -1,10 +1,13 @@
 import { deferred, type Deferred, type Endpoint } from '@conclave/core'
+import { SAMPLE_INTERVAL_MS, type Restriction } from '../machines/restriction.ts'
 import { ConnectionPool } from './connection-pool.ts'
 import { FailurePenalty, PenaltyDuration } from './failure-penalty.ts'
 import type { BackendEvent } from './messages.ts'
 import { ResponseCounter } from './response-counter.ts'
 
 const REFUSAL_REPORT_INTERVAL_MS = 1_000
+/** One timer checks all pending requests of a replica, because a timer for each request would cost throughput. */
+const WAIT_CHECK_INTERVAL_MS = 250
 /** Shares of `maxPending`. The gap keeps a replica at the threshold from causing an event for each request. */
 const CROWDED_ABOVE = 0.5
 const UNCROWDED_AT = 0.4
@@ -21,6 +24,8 @@ export interface OpenRequest {
   readonly isEndless?: boolean
   /** Ends the request if it would never end by itself. */
   onDrain(): void
+  /** Called periodically until the response begins. */
+  onPending?(): void
 }
 
 /** A replica's record of an open request. Only `Backend` changes it. */
@@ -39,6 +44,7 @@ export class Backend {
   readonly endpoint: Endpoint
   readonly pool: ConnectionPool
   readonly penalty: FailurePenalty
+  readonly counter: ResponseCounter
   /**
    * Do not use a `Set` or a `Map` here. V8 links each discarded hash table to its successor, so one table in the old generation
    * keeps all later requests alive until a full garbage collection.
@@ -46,11 +52,11 @@ export class Backend {
   readonly #open: RequestEntry[] = []
   readonly #settings: BackendSettings
   readonly #penaltyDuration: PenaltyDuration
-  readonly #counter: ResponseCounter
   #pending = 0
   #settled: Deferred<void> | undefined
   #onDrained: (() => void) | undefined
   #isRouted = false
+  #checksWaits = false
   #isCrowded = false
   #refusalReportedAt = -Infinity
 
@@ -60,7 +66,7 @@ export class Backend {
     this.penalty = new FailurePenalty(penaltyDuration, settings.maxPending)
     this.#settings = settings
     this.#penaltyDuration = penaltyDuration
-    this.#counter = new ResponseCounter(endpoint.port, settings.onEvent)
+    this.counter = new ResponseCounter(endpoint.port, settings.onEvent)
   }
 
   /** The number of open requests whose response has not begun. */
@@ -92,6 +98,7 @@ export class Backend {
     this.#open.push(entry)
     this.#pending++
     this.#reportCrowding()
+    this.#checkWaitsSoon()
     return entry
   }
 
@@ -106,8 +113,9 @@ export class Backend {
   }
 
   /** Adds a request to the program's traffic. */
-  count({ pendingSince, latencyMs }: RequestEntry, hasFailed: boolean): void {
-    this.#counter.add(hasFailed, pendingSince === undefined ? latencyMs : this.#settings.now() - pendingSince)
+  count({ pendingSince, latencyMs }: RequestEntry, hasFailed: boolean, isLate: boolean): void {
+    const waitedMs = pendingSince === undefined ? latencyMs : this.#settings.now() - pendingSince
+    this.counter.add(hasFailed, waitedMs, isLate)
   }
 
   onFailure(): void {
@@ -157,6 +165,17 @@ export class Backend {
     this.pool.close()
   }
 
+  #checkWaitsSoon(): void {
+    if (this.#checksWaits || this.#pending === 0) return
+    this.#checksWaits = true
+    setTimeout(() => {
+      this.#checksWaits = false
+      for (const { request, pendingSince } of this.#open)
+        if (pendingSince !== undefined) request.onPending?.()
+      this.#checkWaitsSoon()
+    }, WAIT_CHECK_INTERVAL_MS).unref()
+  }
+
   #endPending(entry: RequestEntry): void {
     entry.pendingSince = undefined
     this.#pending--
@@ -181,6 +200,11 @@ export class Backends {
   readonly #byPort = new Map<number, Backend>()
   #healthy: readonly Backend[] = []
   #standby: Backend | undefined
+  /** The healthy replicas outside and inside the restriction. */
+  #trusted: readonly Backend[] = []
+  #restricted: readonly Backend[] = []
+  #needsSamples = false
+  #sampledAt = -Infinity
   #turn = 0
 
   constructor(settings: BackendSettings) {
@@ -191,12 +215,15 @@ export class Backends {
     return this.#healthy.length > 0
   }
 
-  route(replicas: readonly Endpoint[], standby?: Endpoint): void {
+  route(replicas: readonly Endpoint[], standby?: Endpoint, restriction?: Restriction): void {
     for (const [port, backend] of this.#byPort)
       if (backend.isIdle && !this.#healthy.includes(backend) && backend !== this.#standby)
         this.#byPort.delete(port)
     const previous = this.#healthy
     this.#healthy = replicas.map(endpoint => this.#backendAt(endpoint))
+    this.#restricted = this.#healthy.filter(({ endpoint }) => restriction?.ports.includes(endpoint.port))
+    this.#trusted = this.#healthy.filter(backend => !this.#restricted.includes(backend))
+    this.#needsSamples = restriction?.needsSamples === true
     this.#standby = standby && this.#backendAt(standby)
     for (const backend of [...previous, ...this.#healthy]) backend.setRouted(this.#healthy.includes(backend))
   }
@@ -218,26 +245,43 @@ export class Backends {
     await backend?.drain()
   }
 
+  /** Charges a shed request to the healthy replicas in turn, because all of them are full. */
+  countShed(): void {
+    this.#healthy[this.#turn % this.#healthy.length]?.counter.addShed()
+  }
+
+  /** Returns `undefined` if all replicas are full. Only a request that counts as traffic can be a suspect's sample. */
+  pick(except: readonly Backend[], maySample: boolean = false): Backend | undefined {
+    const now = this.#settings.now()
+    const isSampleDue = maySample && this.#needsSamples && now - this.#sampledAt >= SAMPLE_INTERVAL_MS
+    this.#turn++
+    const sample = isSampleDue ? this.#leastLoaded(this.#restricted, except, now) : undefined
+    if (sample !== undefined) this.#sampledAt = now
+    const best =
+      sample ??
+      this.#leastLoaded(this.#trusted, except, now) ??
+      this.#leastLoaded(this.#restricted, except, now)
+    for (const backend of this.#healthy) backend.penalty.onPick(backend === best)
+    if (best !== undefined || except.length === 0) return best
+    return this.#standby !== undefined && !except.includes(this.#standby) ? this.#standby : undefined
+  }
+
   /**
    * Returns the replica with the fewest pending requests and recent failures, unless all are full. Equal replicas take turns.
    * Open streams do not count, or a new replica would get all requests until it had as many WebSockets as the others.
    */
-  pick(except: readonly Backend[]): Backend | undefined {
-    const { length } = this.#healthy
-    const now = this.#settings.now()
+  #leastLoaded(backends: readonly Backend[], except: readonly Backend[], now: number): Backend | undefined {
+    const { length } = backends
     let best: Backend | undefined
     let bestLoad = Infinity
-    this.#turn++
     for (let index = 0; index < length; index++) {
-      const backend = this.#healthy[(this.#turn + index) % length]!
+      const backend = backends[(this.#turn + index) % length]!
       if (backend.pending >= this.#settings.maxPending || except.includes(backend)) continue
       const load = backend.pending + backend.penalty.loadAt(now)
       if (load >= bestLoad) continue
       best = backend
       bestLoad = load
     }
-    for (const backend of this.#healthy) backend.penalty.onPick(backend === best)
-    if (best !== undefined || except.length === 0) return best
-    return this.#standby !== undefined && !except.includes(this.#standby) ? this.#standby : undefined
+    return best
   }
 }

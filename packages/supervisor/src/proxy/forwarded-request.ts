@@ -4,6 +4,7 @@ import { allowsReuse } from './connection-pool.ts'
 import { encodeHead, findHeader, hasBody, headersForClient, headForReplica, sortHeaders } from './headers.ts'
 import type { ConnectionUser, ReplicaConnection } from './replica-connection.ts'
 import type { ResponseHead } from './response-parser.ts'
+import type { CountingRules } from './stable-port.ts'
 import { lingerDuringUpload, Upload } from './upload.ts'
 import { WebSocketTunnel } from './websocket-tunnel.ts'
 
@@ -17,7 +18,7 @@ export interface ProxyContext {
   readonly backends: Backends
   readonly trustProxy: boolean
   readonly idleTimeoutMs: number
-  readonly uncountedPaths: readonly string[]
+  readonly rules: CountingRules
   readonly onFailure: (reason: string) => void
 }
 
@@ -40,6 +41,9 @@ export class ForwardedRequest implements OpenRequest, ConnectionUser {
   #mayRepeat: boolean
   /** Set until the request's outcome is known. A response may still break off after a good status. */
   #awaitsCount: boolean
+  /** When the upload has ended. */
+  #waitingSince: number | undefined
+  #isUnanswered = false
   #isReusable = false
   /** Whether only the end of the client's connection marks the end of the body. */
   #isCloseDelimited = false
@@ -58,16 +62,18 @@ export class ForwardedRequest implements OpenRequest, ConnectionUser {
     this.#response = response
     this.#isWebSocket = isWebSocket
     this.#hasBody = hasBody(request)
-    this.#awaitsCount = !context.uncountedPaths.some(path => hasPath(request.url!, path))
+    this.#awaitsCount = !context.rules.uncountedPaths.some(path => hasPath(request.url!, path))
     this.#mayRepeat = SAFE_METHODS.has(request.method!) && !this.#hasBody
   }
 
   start(): void {
     if (!this.#request.socket.writable) return
     const { backends } = this.#context
-    const backend = backends.pick(this.#tried)
-    if (backend === undefined)
+    const backend = backends.pick(this.#tried, this.#awaitsCount)
+    if (backend === undefined) {
+      if (this.#awaitsCount) backends.countShed()
       return this.#fail(503, backends.hasHealthy ? 'all replicas are busy' : NO_HEALTHY_REPLICA)
+    }
     this.#response.on('close', () => this.#onResponseClosed()).on('timeout', () => this.#onTimeout())
     this.#send(backend)
   }
@@ -78,6 +84,10 @@ export class ForwardedRequest implements OpenRequest, ConnectionUser {
 
   onDrain(): void {
     this.#endStream?.()
+  }
+
+  onPending(): void {
+    this.#checkWait(this.#context.rules.waitLimits.overdueMs)
   }
 
   onData(bytes: Buffer): void {
@@ -120,6 +130,7 @@ export class ForwardedRequest implements OpenRequest, ConnectionUser {
     this.#entry = backend.add(this)
     connection.parser.expectResponseTo(request.method!)
     if (!this.#hasBody) {
+      this.#waitingSince ??= this.#entry.pendingSince
       socket.write(head, 'latin1')
       return
     }
@@ -232,6 +243,7 @@ export class ForwardedRequest implements OpenRequest, ConnectionUser {
   }
 
   #onUploaded(): void {
+    this.#waitingSince = performance.now()
     this.#stopUpload()
     if (this.#response.writableEnded) this.#endUpload()
   }
@@ -245,6 +257,7 @@ export class ForwardedRequest implements OpenRequest, ConnectionUser {
   #onResponseClosed(): void {
     const client = this.#request.socket
     this.#isResponseClosed = true
+    this.#checkWait(this.#context.rules.waitLimits.abandonedMs)
     if (this.#upload === undefined || !this.#response.writableEnded || client.destroyed)
       return this.#release()
     if (this.#request.complete) return
@@ -264,8 +277,15 @@ export class ForwardedRequest implements OpenRequest, ConnectionUser {
     if (hasBegun) this.#destroyClient()
   }
 
+  /** Counts the request as unanswered, at most once, if it has waited longer than this for the start of its response. */
+  #checkWait(limitMs: number): void {
+    if (!this.#awaitsCount || this.#isUnanswered || this.#entry?.pendingSince === undefined) return
+    this.#isUnanswered = performance.now() - (this.#waitingSince ?? Infinity) > limitMs
+    if (this.#isUnanswered) this.#entry.backend.counter.addUnanswered()
+  }
+
   #count(hasFailed: boolean, entry: RequestEntry | undefined = this.#entry): void {
-    if (this.#awaitsCount) entry?.backend.count(entry, hasFailed)
+    if (this.#awaitsCount) entry?.backend.count(entry, hasFailed, this.#isUnanswered)
     this.#awaitsCount = false
   }
 

@@ -1,5 +1,6 @@
 import type { Endpoint } from '@conclave/core'
-import type { StablePortEvent, StablePortOptions } from './stable-port.ts'
+import type { Restriction } from '../machines/restriction.ts'
+import type { CountingRules, StablePortEvent, StablePortOptions } from './stable-port.ts'
 
 /** What the proxy has seen of a replica. */
 export type BackendEvent = Exclude<StablePortEvent, { type: 'bound' }>
@@ -17,7 +18,9 @@ export type ToProxy =
       readonly type: 'route'
       readonly replicas: readonly Endpoint[]
       readonly standby?: Endpoint | undefined
+      readonly restriction?: Restriction | undefined
     }
+  | { readonly type: 'count'; readonly rules: Partial<CountingRules> }
   | { readonly type: 'connection'; readonly isConnected: boolean; readonly isCutOff: boolean }
   | { readonly type: 'drain'; readonly id: number; readonly port: number; readonly keepsStreams: boolean }
   | { readonly type: 'listen' }

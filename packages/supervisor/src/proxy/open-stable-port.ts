@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { codeOf, formatEndpoint, ListenError, messageOf, type Endpoint, type Logger } from '@conclave/core'
-import type { StablePort, StablePortEvent, StablePortOptions } from './stable-port.ts'
+import type { Restriction } from '../machines/restriction.ts'
+import type { CountingRules, StablePort, StablePortEvent, StablePortOptions } from './stable-port.ts'
 import type { FromProxy, ToProxy } from './messages.ts'
 import { SharedThread, type ThreadUser } from './shared-thread.ts'
 
@@ -42,6 +43,7 @@ class PortHandle implements StablePort, ThreadUser {
   #nextId = 0
   #routes: ToProxy = { type: 'route', replicas: [] }
   #connection: ToProxy = { type: 'connection', isConnected: false, isCutOff: false }
+  #rules: Partial<CountingRules> = {}
   /** Set until the first bind succeeds. */
   #opening:
     | { resolve(): void; reject(error: unknown): void; onBlocked: ((problem: string) => void) | undefined }
@@ -63,10 +65,15 @@ class PortHandle implements StablePort, ThreadUser {
     })
   }
 
-  route(replicas: readonly Endpoint[], standby?: Endpoint): void {
-    const routes: ToProxy = { type: 'route', replicas, standby }
+  route(replicas: readonly Endpoint[], standby?: Endpoint, restriction?: Restriction): void {
+    const routes: ToProxy = { type: 'route', replicas, standby, restriction }
     if (!isDeepStrictEqual(routes, this.#routes)) this.#send(routes)
     this.#routes = routes
+  }
+
+  count(rules: Partial<CountingRules>): void {
+    this.#rules = { ...this.#rules, ...rules }
+    this.#send({ type: 'count', rules })
   }
 
   setConnected(isConnected: boolean, isCutOff: boolean = false): void {
@@ -99,6 +106,7 @@ class PortHandle implements StablePort, ThreadUser {
 
   onThreadStart(): void {
     this.#send({ type: 'create', options: this.#options })
+    this.#send({ type: 'count', rules: this.#rules })
     this.#send(this.#routes)
     this.#send(this.#connection)
     if (this.#shouldListen) this.#send({ type: 'listen' })

@@ -4,7 +4,8 @@
 
 import { createServer, ServerResponse, type IncomingMessage, type Server } from 'node:http'
 import type { Socket } from 'node:net'
-import type { StablePortOptions } from './stable-port.ts'
+import { waitLimitsOf } from '../machines/outcomes.ts'
+import type { CountingRules, StablePortOptions } from './stable-port.ts'
 import { acceptFirst } from './accept-first.ts'
 import { Backends } from './backends.ts'
 import { ConnectedCheck } from './connected-check.ts'
@@ -27,6 +28,8 @@ export interface Proxy {
   readonly server: Server
   readonly backends: Backends
   readonly check: ConnectedCheck
+  /** Requests read this object, so a change takes effect at once. */
+  readonly rules: CountingRules
   /** Runs `work` after the requests that have arrived have chosen their replicas. */
   readonly schedule: (work: () => void) => void
 }
@@ -43,7 +46,7 @@ export function createProxy(
     backends: new Backends({ maxPending: maxPendingRequests, onEvent, now: () => performance.now() }),
     trustProxy: options.trustProxy === true,
     idleTimeoutMs,
-    uncountedPaths: options.uncountedPaths ?? [],
+    rules: { uncountedPaths: options.uncountedPaths ?? [], waitLimits: waitLimitsOf() },
     onFailure,
   }
   const check = new ConnectedCheck(options.connectedPath, context.backends)
@@ -72,7 +75,7 @@ export function createProxy(
     for (const event of ['drain', 'timeout']) socket.on(event, () => response.emit(event))
     new ForwardedRequest(context, request, response, true).start()
   })
-  return { server, backends: context.backends, check, schedule }
+  return { server, backends: context.backends, check, rules: context.rules, schedule }
 }
 
 function isWebSocket(request: IncomingMessage): boolean {

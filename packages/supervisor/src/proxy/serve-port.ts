@@ -1,4 +1,3 @@
-import type { Endpoint } from '@conclave/core'
 import type { StablePortOptions } from './stable-port.ts'
 import { NO_HEALTHY_REPLICA } from './forwarded-request.ts'
 import { Listener } from './listener.ts'
@@ -32,7 +31,7 @@ export function servePort(
     failures.set(reason, (failures.get(reason) ?? 0) + 1)
   }
 
-  const { server, backends, check, schedule } = createProxy(options, countFailure, send)
+  const { server, backends, check, rules, schedule } = createProxy(options, countFailure, send)
   const listener = new Listener(server, {
     address: { host: options.host, port: options.port, backlog: BACKLOG, exclusive: true },
     onBindFailure: ({ message, code }) => send({ type: 'bindFailed', reason: message, code }),
@@ -53,8 +52,8 @@ export function servePort(
     listener.open()
   }
 
-  function route(replicas: readonly Endpoint[], standby: Endpoint | undefined): void {
-    backends.route(replicas, standby)
+  function route({ replicas, standby, restriction }: Extract<ToProxy, { type: 'route' }>): void {
+    backends.route(replicas, standby, restriction)
     if (!isStarting || !backends.hasHealthy) return
     isStarting = false
     if (awaitsReplica) listener.open()
@@ -77,7 +76,9 @@ export function servePort(
       case 'create':
         return
       case 'route':
-        return route(message.replicas, message.standby)
+        return route(message)
+      case 'count':
+        return void Object.assign(rules, message.rules)
       case 'connection':
         check.isConnected = message.isConnected
         check.isCutOff = message.isCutOff

@@ -6,7 +6,8 @@ import {
   type Logger,
   type OptionNames,
 } from '@conclave/core'
-import type { Latencies } from '../machines/latencies.ts'
+import type { PortCounts, WaitLimits } from '../machines/outcomes.ts'
+import type { Restriction } from '../machines/restriction.ts'
 
 /** One HTTP port in front of the healthy replicas of an agent. */
 export interface StablePortOptions {
@@ -33,10 +34,19 @@ export interface StablePortOptions {
   readonly uncountedPaths?: readonly string[] | undefined
 }
 
+/** What the port counts. @internal */
+export interface CountingRules {
+  /** See `StablePortOptions.uncountedPaths`. */
+  readonly uncountedPaths: readonly string[]
+  readonly waitLimits: WaitLimits
+}
+
 /** The agent's view of its proxy. @internal */
 export interface StablePort {
   /** Sends new requests only to these replicas. `standby` gets a retry that none of them can take. */
-  route(replicas: readonly Endpoint[], standby?: Endpoint): void
+  route(replicas: readonly Endpoint[], standby?: Endpoint, restriction?: Restriction): void
+  /** Changes these rules, and keeps the others. */
+  count?(rules: Partial<CountingRules>): void
   /** Says whether the agent and its ready replicas reach the servers, and whether this host is cut off from their leader. See `connectedPath`. */
   setConnected?(isConnected: boolean, isCutOff?: boolean): void
   /** Resolves when the replica on this port has no open request, or only streams with `keepsStreams`. Take the replica out of the routes first. */
@@ -59,13 +69,7 @@ export type StablePortEvent =
   | { readonly type: 'bound'; readonly problem: string | undefined }
   /** A routed replica is crowded from more than half of `maxPendingRequests` until it is back at 40 %. */
   | { readonly type: 'crowded'; readonly port: number; readonly isCrowded: boolean }
-  /** The replica's responses since the last such event. */
-  | {
-      readonly type: 'answered'
-      readonly port: number
-      readonly failures: number
-      readonly latencies: Latencies
-    }
+  | ({ readonly type: 'answered'; readonly port: number } & PortCounts)
 
 /** Rejects with `ListenError`. @internal */
 export type OpenStablePort = (

@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest'
-import { BASELINE_MS, RECENT_MS } from '../../src/machines/release-judge.ts'
+import { bucketOf } from '../../src/machines/latencies.ts'
+import { BASELINE_MS, RECENT_MS } from '../../src/machines/release-evidence.ts'
+import { MAX_PAUSE_MS, TOTAL_FAILURE_MS } from '../../src/machines/release-judge.ts'
 import { releaseAt, Script } from './script.ts'
 
 const rise = (after: string, before = '0 % (0 of 500)'): string =>
@@ -40,11 +42,13 @@ test('bake - a rise rolls back, also in the last moment', () => {
   script.wait(59_900)
   script.answer(2, 1)
   script.answer(2, 9, 9)
-  script.wait(100)
-  expect(script.take()).toEqual([`answer ${stopped('90 % (9 of 10)')}`, 'launch 3 at 0 from v1'])
+  script.wait(1_000)
+  expect([script.take(), script.views.bake!.isSuspect]).toEqual([[], true])
+  script.answerFor(7, 2, 1, 1)
+  expect(script.take()).toEqual([`answer ${stopped('94.1 % (16 of 17)')}`, 'launch 3 at 0 from v1'])
 })
 
-test('bake - a rise stops the rollout, and the old replicas count for nothing', () => {
+test('bake - a total failure stops the rollout, and the old replicas count for nothing', () => {
   const script = Script.with(2, { rollback: true })
   script.answer(1, 500)
   script.disk = releaseAt('v2')
@@ -58,6 +62,7 @@ test('bake - a rise stops the rollout, and the old replicas count for nothing', 
   script.wait(1_000)
   expect(script.take()).toEqual([])
   script.answer(3, 1, 1)
+  script.wait(TOTAL_FAILURE_MS)
   script.end(4)
   expect(script.take()).toEqual([
     `answer ${stopped('100 % (5 of 5)')}`,
@@ -68,10 +73,9 @@ test('bake - a rise stops the rollout, and the old replicas count for nothing', 
 
 test('bake - a host that has passed revises its answer, and a late rise is not diluted', () => {
   const script = replaced({ bakeMs: 3_600_000, awaitsCommit: true })
-  script.answer(2, 1_000_000)
-  script.wait(RECENT_MS)
-  script.answer(2, 5, 5)
-  expect(script.take()).toEqual([`answer ${stopped('100 % (5 of 5)')}`])
+  script.answerFor(100, 2, 10_000)
+  script.answerFor(8, 2, 10_000, 5_000)
+  expect(script.take()).toEqual([`answer ${stopped('40 % (40000 of 100000)')}`])
 })
 
 test('bake - the baseline ends when any host begins the restart, and outlasts a long one', () => {
@@ -114,7 +118,7 @@ test('bake - judges each queue alone, and names what it cannot see', () => {
   expect(script.take().at(-1)).toMatch(/^answer r only crashes and tasks are judged.* older than 0.9.0$/)
   attempts(2, 'busy', 100_000, 0)
   attempts(2, 'mail', 5, 5)
-  script.wait(1_000)
+  script.wait(1_000 + TOTAL_FAILURE_MS)
   expect(script.take()).toEqual([
     expect.stringContaining('100 % (5 of 5) of the tasks of the queue mail have failed'),
   ])
@@ -141,4 +145,65 @@ test.each([
   script.wait(delayMs)
   script.answer(2, 5, 5)
   expect(script.take()).toEqual(effects)
+})
+
+/** Replica 3 has replaced replica 1, and has had a burst. Replica 4 is up beside replica 2. */
+function suspected(): Script {
+  const script = Script.with(2, { rollback: true })
+  script.answer(1, 500)
+  script.disk = releaseAt('v2')
+  script.restart({ bakeMs: 0, awaitsCommit: true })
+  script.bringUp(3)
+  script.end(1)
+  script.answer(3, 31, 30)
+  script.take()
+  script.bringUp(4)
+  return script
+}
+
+test('bake - a burst pauses the rollout and restricts the suspects, until the pause ends without a verdict', () => {
+  const script = suspected()
+  script.answerFor(MAX_PAUSE_MS / 1_000 - 1, 3, 1)
+  expect([script.take(), script.routes, script.restriction]).toEqual([
+    [],
+    [3, 2],
+    { ports: [3], needsSamples: true },
+  ])
+  script.wait(1_000)
+  script.end(2)
+  script.answerFor(5, 3, 1)
+  expect([script.take(), script.restriction, script.views.bake!.isSuspect]).toEqual([
+    ['drain 2', 'answer r'],
+    undefined,
+    undefined,
+  ])
+})
+
+test('bake - a rejected replica gets no further samples', () => {
+  const script = suspected()
+  script.answerFor(9, 3, 1, 1)
+  expect([script.take()[0], script.restriction]).toEqual([
+    expect.stringContaining('has stopped'),
+    { ports: [3], needsSamples: false },
+  ])
+})
+
+test("bake - the limits for waiting follow the baseline's 99th percentile", () => {
+  const script = Script.with(1)
+  script.step({ type: 'answered', id: 1, failures: 0, latencies: { 20: 98, [bucketOf(13_000)]: 2 } })
+  script.wait(2_000)
+  expect(script.effects.filter(({ type }) => type === 'limitWaits')).toEqual([
+    { type: 'limitWaits', limits: { overdueMs: 130_000, abandonedMs: 130_000 } },
+  ])
+})
+
+test.each([
+  [false, { count: 7, failures: 6 }],
+  [true, { count: 5, failures: 3 }],
+])('bake - counts each request once (allowLongPolls: %s)', (allowLongPolls, requests) => {
+  const script = replaced({ bakeMs: 60_000, allowLongPolls })
+  script.step({ type: 'answered', id: 2, failures: 0, latencies: {}, shed: 2, unanswered: 4 })
+  script.step({ type: 'answered', id: 2, failures: 1, latencies: { 20: 3 }, late: { count: 2, failures: 1 } })
+  script.wait(12_000)
+  expect(script.views.bake!.after).toEqual({ requests })
 })

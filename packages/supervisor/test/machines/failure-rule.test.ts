@@ -1,8 +1,11 @@
-import { seededRandom } from '@conclave/testing'
 import { expect, test } from 'vitest'
-import { canJudge, describeComparison, isClearRise } from '../../src/machines/failure-rule.ts'
-import { BASELINE_MS, ReleaseJudge } from '../../src/machines/release-judge.ts'
-import { releaseAt } from './script.ts'
+import {
+  canJudge,
+  describeComparison,
+  findDoubt,
+  isClearRise,
+  warnsOfFailures,
+} from '../../src/machines/failure-rule.ts'
 
 const tally = (failures: number, count: number) => ({ count, failures })
 
@@ -31,61 +34,13 @@ test('failure rule - needs ten outcomes of one source to judge, and gives both r
   )
 })
 
-/** Returns the second of a two-minute bake in which one of three hosts rejects the release. */
-function secondOfRejection(
-  seed: number,
-  perSecond: number,
-  [before, after]: readonly number[],
-): number | undefined {
-  const random = seededRandom(seed)
-  const release = releaseAt('v2')
-  const draw = (seconds: number, rate: number) => {
-    let failures = 0
-    for (let index = 0; index < seconds * perSecond; index++) failures += Number(random.float() < rate)
-    return { requests: tally(failures, seconds * perSecond) }
-  }
-  const judges = [0, 1, 2].map(() => new ReleaseJudge())
-  for (const judge of judges) {
-    judge.count(undefined, draw(BASELINE_MS / 1_000, before!), 0)
-    judge.setRestarting(true, 0)
-    judge.begin(release, 0)
-  }
-  for (let second = 1; second <= 120; second++)
-    for (const judge of judges) {
-      judge.count(release, draw(1, after!), second * 1_000)
-      if (judge.findRise(second * 1_000, false) !== undefined) return second
-    }
-  return undefined
-}
-
-const RUNS = 200
-const rejections = (perSecond: number, rates: readonly number[]): number[] =>
-  Array.from({ length: RUNS }, (_, seed) => secondOfRejection(seed + 1, perSecond, rates) ?? []).flat()
-
 test.each([
-  [0.01, 0],
-  [0.05, 0.01],
-  [0.3, 0.03],
-])(
-  'failure rule - a steady failure rate of %d causes a share of at most %d false alarms',
-  { tags: ['ci'] },
-  (rate, share) => {
-    for (const perSecond of [1, 10, 100])
-      expect(rejections(perSecond, [rate, rate]).length).toBeLessThanOrEqual(share * RUNS)
-  },
-)
-
-test.each([
-  [10, 0.1, 60],
-  [1, 0.25, 90],
-  [1, 1, 5],
-  [100, 1, 1],
-])(
-  'failure rule - at %d requests per second, a rise from 0.01 to %d is found within %d s',
-  { tags: ['ci'] },
-  (perSecond, rate, seconds) => {
-    const found = rejections(perSecond, [0.01, rate])
-    expect(found).toHaveLength(RUNS)
-    expect(Math.max(...found)).toBeLessThanOrEqual(seconds)
-  },
-)
+  [undefined, tally(9, 9), true],
+  [undefined, tally(1, 20), false],
+  [tally(0, 1_000), tally(4, 10), true],
+  [tally(50, 1_000), tally(7, 100), false],
+  [tally(10, 10), tally(9, 9), false],
+])('failure rule - after %j, the outcomes %j raise a doubt: %s', (before, after, isDoubt) => {
+  const doubt = findDoubt({ before: before ? { tasks: before } : {}, after: { tasks: after } })
+  expect(warnsOfFailures(doubt ?? '')).toBe(isDoubt)
+})

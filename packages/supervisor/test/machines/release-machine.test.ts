@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { MIXED_RELEASES_MS, type FleetReleases } from '../../src/machines/mixed-releases.ts'
-import { CATCH_UP_INTERVAL_MS } from '../../src/machines/release-machine.ts'
+import { CATCH_UP_INTERVAL_MS } from '../../src/machines/catch-up.ts'
 import { releaseAt, Script } from './script.ts'
 
 const GONE = 'r the restart has failed on another host, or its caller has stopped it'
@@ -159,7 +159,6 @@ test('release - a failed rollback is a problem until all replicas run the good r
   const script = passed()
   script.step({ type: 'outcome', id: 'r', isCommitted: false })
   script.end(3, 1)
-  script.wait(600_000)
   expect([script.states, script.problem]).toEqual([
     ['2 ready'],
     'the release v2 (restart r) was rejected, and the rollback to v1 has failed too: replica 0 has failed: it ended with exit code 1',
@@ -169,6 +168,81 @@ test('release - a failed rollback is a problem until all replicas run the good r
   script.bringUp(4)
   expect(script.problem).toBeUndefined()
 })
+
+/** The rollback's replica 3 has crashed. */
+function failedRollback(): Script {
+  const script = passed()
+  script.step({ type: 'outcome', id: 'r', isCommitted: false })
+  script.end(3, 1)
+  script.take()
+  return script
+}
+
+test('release - a failed rollback is retried with a backoff, beside the working replica', () => {
+  const script = failedRollback()
+  for (const [index, delayMs] of [2_000, 4_000, 8_000, 16_000, 30_000, 30_000].entries()) {
+    script.wait(delayMs - 1)
+    expect([script.states, script.views.rollout]).toEqual([['2 ready'], undefined])
+    script.wait(1)
+    expect(script.states).toEqual(['2 ready', `${4 + index} starting`])
+    script.end(4 + index, 1)
+  }
+  script.wait(30_000)
+  script.bringUp(10)
+  script.end(2)
+  expect([script.states, script.problem, script.views.health(0).failures]).toEqual([
+    ['10 ready'],
+    undefined,
+    0,
+  ])
+})
+
+test('release - a retry of a rollback never stops a replica first', () => {
+  const script = failedRollback()
+  script.step({ type: 'configured', settings: { failOpen: false, overlap: false } })
+  script.wait(600_000)
+  expect([script.take(), script.states]).toEqual([[], ['2 ready']])
+})
+
+test('release - a new restart cancels the retries of a rollback', () => {
+  const script = failedRollback()
+  script.wait(2_000)
+  script.disk = releaseAt('v3')
+  script.restart({ id: 'next' })
+  script.end(4)
+  script.bringUp(5)
+  script.end(2)
+  script.wait(600_000)
+  expect(script.take().filter(effect => /^(launch|settled)/.test(effect))).toEqual([
+    'launch 4 at 0 from v1',
+    'launch 5 at 0 from v3',
+    'settled next',
+  ])
+})
+
+test.each([
+  [4, ['3 draining', '4 ready', '5 ready', '6 starting']],
+  [3, ['3 draining', '4 ready', '5 ready']],
+])(
+  'release - a rollback with %d ports waits for a drain only if it needs the port',
+  (maxReplicas, states) => {
+    const script = Script.with(2, { rollback: true, maxReplicas })
+    script.disk = releaseAt('v2')
+    script.restart({ awaitsCommit: true })
+    for (const id of [3, 4]) {
+      script.bringUp(id)
+      script.end(id - 2)
+    }
+    script.step({ type: 'outcome', id: 'r', isCommitted: false })
+    script.bringUp(5)
+    expect([script.states, script.restriction]).toEqual([states, { ports: [4], needsSamples: false }])
+    script.end(3)
+    script.bringUp(6)
+    expect([script.routes, script.views.rollout?.phase]).toEqual([[5, 6], 'rollingBack'])
+    script.end(4)
+    expect(script.views.rollout).toBeUndefined()
+  },
+)
 
 test.each([
   [{}, 'the code was changed in place', 'settled'],

@@ -1,9 +1,10 @@
 import type { AgentVerdict, ReplicaReport } from '@conclave/core'
 import { StatusReader } from '../../src/status-reader.ts'
 import type { Release } from '../../src/machines/release.ts'
-import type { FirstRelease } from '../../src/machines/release-machine.ts'
+import type { FirstRelease } from '../../src/machines/release-events.ts'
 import type { ReplicaEvent } from '../../src/machines/replica-events.ts'
 import type { ReplicaView } from '../../src/machines/replica-machine.ts'
+import type { Restriction } from '../../src/machines/restriction.ts'
 import type { SupervisorSettings } from '../../src/machines/settings.ts'
 import {
   SupervisorMachine,
@@ -25,6 +26,7 @@ export class Script {
   /** What `resolve` finds. */
   disk: Release | string = releaseAt('v1')
   routes: readonly number[] = []
+  restriction: Restriction | undefined
   readonly listening = new Set<number>()
   readonly verdicts = new Map<number, AgentVerdict>()
   readonly replicas = new Map<number, ReplicaView>()
@@ -153,6 +155,14 @@ export class Script {
     this.step({ type: 'answered', id, failures, latencies: { 20: count } })
   }
 
+  /** The replica has these outcomes in each of several seconds. */
+  answerFor(seconds: number, id: number, count: number, failures = 0): void {
+    for (let second = 0; second < seconds; second++) {
+      this.answer(id, count, failures)
+      this.wait(1_000)
+    }
+  }
+
   restart(order: Partial<Extract<SupervisorEvent, { type: 'restart' }>> = {}): void {
     this.step({ type: 'restart', id: 'r', trialMs: 0, awaitsCommit: false, isCanary: false, ...order })
   }
@@ -173,6 +183,7 @@ export class Script {
         return () => this.step({ type: 'resolved', release: this.disk, warnings: [] })
       case 'route':
         this.routes = effect.endpoints.map(({ port }) => port)
+        this.restriction = effect.restriction
         break
       case 'verdict':
         this.verdicts.set(id, effect.verdict)
@@ -197,6 +208,8 @@ export class Script {
         this.#log.push(`warn ${effect.warning}`)
         break
       case 'metered':
+      case 'limitWaits':
+      case 'suspicion':
       case 'rollingBack':
       case 'changed':
       case 'decided':

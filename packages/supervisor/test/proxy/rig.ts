@@ -23,7 +23,7 @@ export async function proxyTo(handlers: readonly (RequestListener | null)[], opt
   const failures: string[] = []
   const events: StablePortEvent[] = []
   const counts: Extract<StablePortEvent, { type: 'answered' }>[] = []
-  const { server, backends } = createProxy(
+  const { server, backends, rules } = createProxy(
     options,
     reason => failures.push(reason),
     event => (event.type === 'answered' ? counts.push(event) : events.push(event)),
@@ -56,6 +56,7 @@ export async function proxyTo(handlers: readonly (RequestListener | null)[], opt
     port,
     ports,
     backends,
+    rules,
     events,
     counts,
     failures,

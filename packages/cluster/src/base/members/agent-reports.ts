@@ -43,11 +43,14 @@ function isInspection(value: unknown): value is Inspection {
 }
 
 function isTraffic(value: unknown): value is HostTraffic {
-  const { spanMs, tallies, latencies, succeededAtMs, failedAgainAtMs } = isRecord(value) ? value : {}
+  const { spanMs, tallies, latencies, requests, succeededAtMs, failedAgainAtMs } = isRecord(value)
+    ? value
+    : {}
   return (
     isCount(spanMs) &&
     spanMs > 0 &&
     hasOnly(tallies, isTally) &&
+    (requests === undefined || isRequestTally(requests)) &&
     hasOnly(latencies, isCount) &&
     Object.keys(latencies).every(bucket => /^\d{1,3}$/.test(bucket)) &&
     [succeededAtMs, failedAgainAtMs].every(times => hasOnly(times, Number.isFinite))
@@ -57,6 +60,10 @@ function isTraffic(value: unknown): value is HostTraffic {
 function isBake(value: unknown): value is BakeReport {
   const { id, before, after } = isRecord(value) ? value : {}
   return typeof id === 'string' && hasOnly(before, isTally) && hasOnly(after, isTally)
+}
+
+function isRequestTally(value: unknown): boolean {
+  return isRecord(value) && isTally(value) && isCount(value['shed']) && isCount(value['unanswered'])
 }
 
 function isTally(value: unknown): boolean {

@@ -13,6 +13,7 @@ const OPTIONS = {
     apply: true,
     trialMs: true,
     bakeMs: true,
+    allowLongPolls: true,
     onBake: true,
     signal: true,
   },

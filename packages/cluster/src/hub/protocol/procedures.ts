@@ -91,7 +91,7 @@ export interface Procedures {
   declareDead(nodeId: string): void
   /** Yields `RestartNews` if it gets an ID. Without one, and in a hub up to 0.7.0, it yields the name of each host. */
   restart(
-    options: Pick<ClusterRestartOptions, 'host' | 'trialMs' | 'bakeMs' | 'apply'>,
+    options: Pick<ClusterRestartOptions, 'host' | 'trialMs' | 'bakeMs' | 'allowLongPolls' | 'apply'>,
     restartId?: string,
   ): void
   /** A hub up to 0.6.0 would ignore a name in `scale` or `restart`, and act on the wrong copies. */

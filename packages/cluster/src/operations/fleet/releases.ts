@@ -3,7 +3,7 @@
 import { describeComparison, describeRelease, type FullRestart } from '@conclave/supervisor'
 import type { ReleaseInfo, RolloutInfo } from '../../base/members/agent-record.ts'
 import type { RestartRecord } from '../../base/znodes/restart-record.ts'
-import { comparisonOf } from './restart-bake.ts'
+import { comparisonOf, hasSuspect } from './restart-bake.ts'
 import type { ListedAgent } from './shares.ts'
 
 /** The record keeps absent hosts, because they may return. Containers have a new host name at each start. */
@@ -78,7 +78,11 @@ export function bakeOf(
   const baking = agents.filter(({ reports }) => reports?.bake?.id === restartId)
   if (phase === 'rollingBack' || baking.length === 0) return undefined
   const [endsAtMs] = baking.flatMap(({ reports }) => reports!.bakeEndsAtMs ?? [])
-  return { endsAtMs, message: describeComparison(comparisonOf(baking, restartId)) }
+  const rates = describeComparison(comparisonOf(baking, restartId))
+  return {
+    endsAtMs,
+    message: hasSuspect(baking, restartId) ? `${rates}; the restart awaits a verdict` : rates,
+  }
 }
 
 /** Adds a restart that these agents have passed. */

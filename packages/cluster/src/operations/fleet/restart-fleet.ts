@@ -1,7 +1,7 @@
 // The caller's side of a restart. `restart-request.ts` describes the protocol.
 
 import { codeOf, orAborted, uuid } from '@conclave/core'
-import { describeComparison, findRise, type ApplyOrder, type FullRestart } from '@conclave/supervisor'
+import { describeComparison, MAX_PAUSE_MS, type ApplyOrder, type FullRestart } from '@conclave/supervisor'
 import { commandOptions } from '../../base/tasks/command-options.ts'
 import { ignoring } from '../../base/znodes/ignoring.ts'
 import type { ClusterZnodes } from '../../base/znodes/layout.ts'
@@ -10,7 +10,14 @@ import { encodeRecord } from '../../base/znodes/record-format.ts'
 import { isCommitted, restartRecordPath, type RestartRecord } from '../../base/znodes/restart-record.ts'
 import { untilAnswered } from '../../base/znodes/until-answered.ts'
 import { withRestart } from './releases.ts'
-import { BAKE_PROGRESS_INTERVAL_MS, comparisonOf, whyUnproven, type BakeProgress } from './restart-bake.ts'
+import {
+  BAKE_PROGRESS_INTERVAL_MS,
+  comparisonOf,
+  findSharedRise,
+  hasSuspect,
+  whyUnproven,
+  type BakeProgress,
+} from './restart-bake.ts'
 import { checkDisks } from './restart-checks.ts'
 import { absenceWarnings, chooseAgents, limitsOf, rankOf } from './restart-hosts.ts'
 import {
@@ -186,9 +193,19 @@ class FleetRestart {
       if (failure !== undefined) throw restartFailed(failure)
       await this.#askAll()
     }
-    // Each host alone may have had too little traffic.
-    const rise = findRise(comparisonOf(this.#present, this.#id))
+    await this.#awaitVerdicts()
+    await this.#askAll()
+    const rise = findSharedRise(this.#present, this.#id)
     if (rise !== undefined) throw restartFailed(`the restart has stopped, because ${rise}`)
+  }
+
+  /** Neither the next host nor the commit may follow while a host suspects the release. */
+  async #awaitVerdicts(): Promise<void> {
+    const isDecided = (): boolean => !hasSuspect(this.#present, this.#id) || this.#failure() !== undefined
+    if (!isDecided()) await this.#watch.untilOrAfter(isDecided, MAX_PAUSE_MS, this.#signal)
+    this.#signal.throwIfAborted()
+    const failure = this.#failure()
+    if (failure !== undefined) throw restartFailed(failure)
   }
 
   #concludeBake(): void {
@@ -203,7 +220,11 @@ class FleetRestart {
   }
 
   async #askAll(): Promise<void> {
-    for (let agent = this.#next(); agent !== undefined; agent = this.#next()) await this.#ask(agent)
+    while (this.#next() !== undefined) {
+      await this.#awaitVerdicts()
+      const agent = this.#next()
+      if (agent !== undefined) await this.#ask(agent)
+    }
   }
 
   /** The lead can move, and an absent host can return, so each step chooses again. */

@@ -19,10 +19,13 @@ export interface AgentRestartOptions {
   /** How long each new replica must stay healthy before the next replica is replaced. Default 2,000 ms. */
   readonly trialMs?: number | undefined
   /**
-   * Judges the release by its real traffic, and commits it only this long after the last replacement. A clear rise of failed
-   * requests or tasks fails the restart, as does a crash. Default: no wait, and such a rise causes only a warning.
+   * Judges the release by its real traffic, and commits it only this long after the last replacement. A lasting rise of failed
+   * requests or tasks fails the restart, as does a crash. Shed and unanswered requests have failed too. Default: no wait, and a
+   * rise causes only a warning.
    */
   readonly bakeMs?: number | undefined
+  /** Set this for a release that adds a long poll. Requests then do not fail by waiting for their responses. Default `false`. */
+  readonly allowLongPolls?: boolean | undefined
   /** Called with each fact that does not stop the restart, such as an absent host, or too little traffic to judge. */
   readonly onWarning?: ((warning: string) => void) | undefined
   /** Stops the restart. The remaining replicas keep running, and an agent with `rollback` restores the others. */
@@ -41,6 +44,8 @@ export interface RestartRequest extends Pick<InspectionRequest, 'id' | 'program'
   readonly agentId: string
   readonly trialMs: number
   readonly bakeMs?: number | undefined
+  /** Agents up to 0.9.0 ignore this, because they have no rule for waiting. */
+  readonly allowLongPolls?: boolean | undefined
   /** Set once all hosts have passed, in milliseconds since the Unix epoch. */
   readonly bakeEndsAtMs?: number | undefined
   /** The caller will commit the restart. Absent up to 0.7.0. */
@@ -54,11 +59,14 @@ export interface RestartRequest extends Pick<InspectionRequest, 'id' | 'program'
 export function timesOf({
   trialMs = 2_000,
   bakeMs,
-}: AgentRestartOptions): Pick<RestartRequest, 'trialMs' | 'bakeMs'> {
+  allowLongPolls,
+}: AgentRestartOptions): Pick<RestartRequest, 'trialMs' | 'bakeMs' | 'allowLongPolls'> {
   for (const [name, value] of Object.entries({ trialMs, bakeMs: bakeMs === undefined ? 0 : bakeMs }))
     if (!(typeof value === 'number' && value >= 0 && value <= MAX_TIMER_MS))
       throw new UsageError(`${name} is ${value}; it must be a number of milliseconds from 0`)
-  return { trialMs, bakeMs }
+  if (allowLongPolls !== undefined && typeof allowLongPolls !== 'boolean')
+    throw new UsageError(`allowLongPolls is ${String(allowLongPolls)}; it must be true or false`)
+  return { trialMs, bakeMs, allowLongPolls }
 }
 
 export function restartFailed(message: string): ConclaveError {

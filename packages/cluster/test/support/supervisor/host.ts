@@ -2,6 +2,8 @@
 import { assert } from '@conclave/core'
 import type { NodeExit } from '../../../../supervisor/src/machines/ending.ts'
 import { StatusReader } from '../../../../supervisor/src/status-reader.ts'
+import { waitLimitsOf } from '../../../../supervisor/src/machines/outcomes.ts'
+import type { Restriction } from '../../../../supervisor/src/machines/restriction.ts'
 import type { Release } from '../../../../supervisor/src/machines/release.ts'
 import type { ReplicaView } from '../../../../supervisor/src/machines/replica-machine.ts'
 import { sizeOf } from '../../../../supervisor/src/machines/replica-table.ts'
@@ -34,6 +36,8 @@ export class Host {
   readonly processes = new Map<number, SimulatedProcess>()
   supervisor!: SupervisorMachine
   isPortOpen = true
+  restriction: Restriction | undefined
+  waitLimits = waitLimitsOf()
   hasSession = true
   /** The agent's znode. */
   published: { agent: ListedAgent; answer: { id: string; failure?: string } | undefined } | undefined
@@ -238,6 +242,7 @@ export class Host {
         id: request.id,
         trialMs: TRIAL_MS,
         bakeMs: request.bakeMs,
+        allowLongPolls: request.allowLongPolls,
         awaitsCommit: true,
         isCanary: false,
       })
@@ -305,6 +310,8 @@ export class Host {
     this.#hasStarted = this.#isOffline = false
     this.isPortOpen = true
     this.#ports = this.#seen = []
+    this.restriction = undefined
+    this.waitLimits = waitLimitsOf()
     this.#answer = this.#openRequest = this.#announced = this.#rejectedFolder = this.#wakeAtMs = undefined
   }
 
@@ -362,6 +369,10 @@ export class Host {
     switch (effect.type) {
       case 'route':
         this.#ports = effect.endpoints.map(({ port }) => port)
+        this.restriction = effect.restriction
+        return
+      case 'limitWaits':
+        this.waitLimits = effect.limits
         return
       case 'closePort':
         this.isPortOpen = false
@@ -412,7 +423,7 @@ export class Host {
           this.routed.length > 0 || sizeOf(this.supervisor.desire!) > 0 || !this.isPortOpen,
           'the port closes first',
         )
-        return this.#later(100, () => this.step({ type: 'replica', id, event: { type: 'drained' } }))
+        return this.#drain(id)
       case 'askToEnd':
         return process?.shutDown(effect.graceMs)
       case 'kill':
@@ -421,6 +432,13 @@ export class Host {
         return process?.handOver(effect.to)
       default:
     }
+  }
+
+  #drain(id: number): void {
+    this.#later(100, () => {
+      if (this.world.traffic.pendingAt(this.processes.get(id)) > 0) return this.#drain(id)
+      this.step({ type: 'replica', id, event: { type: 'drained' } })
+    })
   }
 
   #spawn(replica: ReplicaView): void {

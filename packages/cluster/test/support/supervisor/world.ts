@@ -5,6 +5,7 @@
 import { assert } from '@conclave/core'
 import type { RestartRecord } from '../../../src/base/znodes/restart-record.ts'
 import { withRestart } from '../../../src/operations/fleet/releases.ts'
+import { findSharedRise, hasSuspect } from '../../../src/operations/fleet/restart-bake.ts'
 import type { SupervisorEvent } from '../../../../supervisor/src/machines/supervisor-machine.ts'
 import type { SupervisorSettings } from '../../../../supervisor/src/machines/settings.ts'
 import { between } from '../seeds.ts'
@@ -33,6 +34,7 @@ export interface Restart {
   readonly id: string
   readonly asked: Host[]
   readonly bakeMs?: number | undefined
+  allowLongPolls?: boolean
   bakeEndsAtMs?: number
   outcome?: 'committed' | 'failed' | 'lost'
   failure?: string
@@ -159,6 +161,8 @@ export class World {
     if (failed !== undefined || (last !== undefined && !present.includes(last))) return this.#end('failed')
     if (last !== undefined && last.published!.answer?.id !== restart.id) return
     if (last === undefined && present.some(({ published }) => published!.agent.rollout !== undefined)) return
+    const passed = present.map(({ published }) => published!.agent)
+    if (hasSuspect(passed, restart.id)) return
     const leads = (host: Host): number => Number(host.published!.agent.copies.some(copy => copy.leads))
     const [next] = present.filter(host => !restart.asked.includes(host)).sort((a, b) => leads(a) - leads(b))
     if (next !== undefined) return void restart.asked.push(next)
@@ -167,7 +171,8 @@ export class World {
       this.after(restart.bakeMs, () => {})
     restart.bakeEndsAtMs ??= this.nowMs + (restart.bakeMs ?? 0)
     if (this.nowMs < restart.bakeEndsAtMs) return
-    const passed = present.map(({ published }) => published!.agent)
+    restart.failure = findSharedRise(passed, restart.id)
+    if (restart.failure !== undefined) return this.#end('failed')
     this.record = withRestart(this.record, { id: restart.id, isCanary: false }, passed)
     if (!restart.isDisturbed)
       assert(
