@@ -43,6 +43,11 @@ function Charts({ trend: { periods, restarts, ...axis } }: { readonly trend: Tra
         bars={[
           series('5xx', 'red', ({ requestsPerSecond, errorRatio = 0 }) => requestsPerSecond * errorRatio),
           series(
+            'Shed or unanswered',
+            'amber',
+            ({ shedPerSecond = 0, unansweredPerSecond = 0 }) => shedPerSecond + unansweredPerSecond,
+          ),
+          series(
             'Other statuses',
             'grey',
             ({ requestsPerSecond, errorRatio = 0 }) => requestsPerSecond * (1 - errorRatio),

@@ -11,6 +11,18 @@ const Traffic = z.object({
   errorRatio: z.number().optional().describe('The share of responses with a 5xx status, from 0 to 1.'),
   medianMs: z.number().optional().describe('The time until the response begins.'),
   p99Ms: z.number().optional(),
+  failureRatio: z
+    .number()
+    .optional()
+    .describe('The share of all requests that got a 5xx, were shed or stayed unanswered.'),
+  shedPerSecond: z
+    .number()
+    .optional()
+    .describe('The requests that a port has refused, because all its replicas were full.'),
+  unansweredPerSecond: z
+    .number()
+    .optional()
+    .describe('The requests that have waited too long for the start of a response.'),
 })
 
 /** The recent traffic of a program, in 90 periods. */

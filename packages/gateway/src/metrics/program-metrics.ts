@@ -15,6 +15,8 @@ export function programMetrics(programs: readonly Program[] = []): readonly Metr
     restarting: Number(each.rollout !== undefined),
     mostlyFailing: Number(each.warning !== undefined),
     requestsPerSecond: each.traffic?.requestsPerSecond,
+    shed: each.traffic && (each.traffic.shedPerSecond ?? 0),
+    unanswered: each.traffic && (each.traffic.unansweredPerSecond ?? 0),
   }))
   const labelOf = boundedLabel(
     rows.map(({ name }) => name),
@@ -33,14 +35,19 @@ export function programMetrics(programs: readonly Program[] = []): readonly Metr
       | 'memoryBytes'
       | 'cpu'
       | 'mostlyFailing'
-      | 'requestsPerSecond',
+      | 'requestsPerSecond'
+      | 'shed'
+      | 'unanswered',
   ): Sample[] =>
     sumBy(
       rows.filter(row => row[field] !== undefined),
       row => [{ program: labelOf(row.name) }, row[field]!],
     )
   // Ratios and percentiles cannot be added, so the programs beyond the limit have none.
-  const ofTraffic = (field: 'errorRatio' | 'medianMs' | 'p99Ms', divisor: number): Sample[] =>
+  const ofTraffic = (
+    field: 'errorRatio' | 'failureRatio' | 'medianMs' | 'p99Ms',
+    divisor: number,
+  ): Sample[] =>
     rows.flatMap(({ name, traffic }): Sample[] =>
       traffic?.[field] === undefined || labelOf(name) !== name
         ? []
@@ -74,6 +81,17 @@ export function programMetrics(programs: readonly Program[] = []): readonly Metr
       'conclave_program_error_ratio',
       'The share of responses with a 5xx status.',
       ofTraffic('errorRatio', 1),
+    ),
+    gauge('conclave_program_shed_rate', 'Requests per second that its full ports refuse.', each('shed')),
+    gauge(
+      'conclave_program_unanswered_rate',
+      'Requests per second that wait too long for a response.',
+      each('unanswered'),
+    ),
+    gauge(
+      'conclave_program_failure_ratio',
+      'The share of requests that get a 5xx, are shed or stay unanswered.',
+      ofTraffic('failureRatio', 1),
     ),
     gauge(
       'conclave_program_latency_median_seconds',

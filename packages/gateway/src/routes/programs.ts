@@ -16,6 +16,10 @@ const RestartQuery = z.object({
     .describe(
       'Commit only after this time, and fail if clearly more requests or tasks fail. The answer then has a body.',
     ),
+  allowLongPolls: z
+    .stringbool()
+    .optional()
+    .describe('For a release that adds a long poll: a request does not fail by waiting.'),
 })
 
 /** Operations that list, scale, restart, stop and start programs. */
@@ -52,12 +56,13 @@ export function programRoutes(cluster: Cluster, monitor: ClusterMonitor): readon
       request: { params: Name, query: RestartQuery },
       result: BakeResult,
       mayBeEmpty: true,
-      async handle({ params: { name }, query: { bakeMs }, chunks, signal }) {
+      async handle({ params: { name }, query: { bakeMs, allowLongPolls }, chunks, signal }) {
         await refuseBody(chunks, /\bbake(Ms)?\b/, 'put bakeMs into the query')
         const result: BakeResult = { message: '', warnings: [] }
         await cluster.restart({
           name,
           signal,
+          allowLongPolls,
           ...(bakeMs !== undefined && {
             bakeMs,
             onBake: ({ message }) => (result.message = message),

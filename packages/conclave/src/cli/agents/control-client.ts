@@ -20,7 +20,12 @@ export type ControlRequest =
       readonly follows: boolean
     }
   /** See `OutputMemory.failure`. */
-  | { readonly type: 'failure'; readonly name: string; readonly sinceMs: number }
+  | {
+      readonly type: 'failure'
+      readonly name: string
+      readonly sinceMs: number
+      readonly isOfRestart?: boolean
+    }
 
 /** Output has one byte in each character. Only a request that follows the output gets further answers. */
 export interface ControlAnswer {

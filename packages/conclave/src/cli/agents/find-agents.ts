@@ -109,14 +109,17 @@ export async function showFailure(
   { name, cluster }: AgentValues,
   sinceMs: number,
   host: string | undefined,
+  isOfRestart: boolean = false,
 ): Promise<void> {
   if (name === undefined) return
   const chunks: Buffer[] = []
   for (const entry of readEntries())
     if (entry.cluster === cluster && entry.programs.includes(name) && entry.host === (host ?? entry.host))
-      await ask(entry, { type: 'failure', name, sinceMs }, { onOutput: bytes => chunks.push(bytes) }).catch(
-        () => {},
-      )
+      await ask(
+        entry,
+        { type: 'failure', name, sinceMs, isOfRestart },
+        { onOutput: bytes => chunks.push(bytes) },
+      ).catch(() => {})
   const output = Buffer.concat(chunks)
   if (output.length > 0) {
     say('The last output of the new replica:')

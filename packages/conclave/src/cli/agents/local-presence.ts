@@ -85,8 +85,8 @@ export class LocalPresence implements AsyncDisposable {
   }
 
   /** See `OutputMemory.failure`. */
-  failureOf(name: string | undefined, sinceMs: number = 0): string {
-    return this.#outputs.get(name ?? '')?.memory.failure(sinceMs, FAILURE_LINES) ?? ''
+  failureOf(name: string | undefined, sinceMs: number = 0, isOfRestart?: boolean): string {
+    return this.#outputs.get(name ?? '')?.memory.failure(sinceMs, FAILURE_LINES, isOfRestart) ?? ''
   }
 
   /** Call this after an app has started or ended. */
@@ -185,7 +185,7 @@ export class LocalPresence implements AsyncDisposable {
       case 'file':
         return void this.#sessions.set(peer, serveFileSession(peer, this.openFileService))
       case 'failure':
-        return finish(this.failureOf(request.name, request.sinceMs))
+        return finish(this.failureOf(request.name, request.sinceMs, request.isOfRestart))
       case 'logs': {
         const memories = [...this.#outputs].flatMap(([name, { memory }]) =>
           (request.name ?? name) === name ? memory : [],

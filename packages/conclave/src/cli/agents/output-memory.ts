@@ -9,6 +9,7 @@ const CHUNK_BYTES = 64
 interface Run {
   readonly pid: number | undefined
   readonly startedAtMs: number
+  readonly isLastGood?: boolean | undefined
   hasEnded: boolean
   problem?: string | undefined
 }
@@ -40,8 +41,13 @@ export class OutputMemory {
   }
 
   /** Returns the reader for the output of a new replica. */
-  onStart(index: number, pid: number | undefined, nowMs: number): (text: string) => void {
-    const run: Run = { pid, startedAtMs: nowMs, hasEnded: false }
+  onStart(
+    index: number,
+    pid: number | undefined,
+    nowMs: number,
+    isLastGood?: boolean,
+  ): (text: string) => void {
+    const run: Run = { pid, startedAtMs: nowMs, isLastGood, hasEnded: false }
     const place = this.#placeAt(index)
     place.running.add(run)
     return text => this.#add(place, run, text)
@@ -85,14 +91,17 @@ export class OutputMemory {
     return textOf([...lastLines(crash, lineCount).filter(({ key }) => !shown.has(key)), ...latest])
   }
 
-  /** Returns the last lines of the replica that best explains a failed start: one that has crashed, or else one that was stopped. */
-  failure(sinceMs: number, lineCount: number): string {
+  /**
+   * Returns the last lines of the replica that best explains a failed start: one that has crashed, or else one that was stopped.
+   * `isOfRestart` leaves out the replicas of the last good release, which a rollback starts.
+   */
+  failure(sinceMs: number, lineCount: number, isOfRestart: boolean = false): string {
     const chunks = [
       ...new Set([...this.#places.values()].flatMap(place => [...place.crash, ...place.chunks])),
     ]
     const rankOf = ({ problem, hasEnded }: Run): number => Number(problem !== undefined) + Number(hasEnded)
     const [run] = [...new Set(chunks.map(chunk => chunk.run))]
-      .filter(({ startedAtMs }) => startedAtMs >= sinceMs)
+      .filter(({ startedAtMs, isLastGood }) => startedAtMs >= sinceMs && !(isOfRestart && isLastGood))
       .sort((a, b) => rankOf(b) - rankOf(a) || b.startedAtMs - a.startedAtMs)
     return textOf(
       lastLines(

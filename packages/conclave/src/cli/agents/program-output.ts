@@ -41,8 +41,8 @@ export class ProgramOutput {
   }
 
   /** The option for the program's agent. */
-  readonly tap: NonNullable<AgentSettings['tapOutput']> = ({ place, pid }) => {
-    const keep = this.memory.onStart(place, pid, nodeClock.wallMs())
+  readonly tap: NonNullable<AgentSettings['tapOutput']> = ({ place, pid, isLastGood }) => {
+    const keep = this.memory.onStart(place, pid, nodeClock.wallMs(), isLastGood)
     const { writer, onOutput } = this.#parts
     // The files exist before the first line, so that `tail -f` and logrotate find them.
     for (const isError of [false, true])

@@ -27,10 +27,17 @@ const COLUMNS: readonly Column<ProgramInfo>[] = [
 
 const TRAFFIC_COLUMNS: readonly Column<ProgramInfo>[] = [
   { title: 'PROGRAM', text: nameOfProgram },
-  { title: 'REQUESTS/S', isNumber: true, text: ({ traffic }) => rateOf(traffic!) },
+  { title: 'REQUESTS/S', isNumber: true, text: ({ traffic }) => rate(traffic!.requestsPerSecond) },
   { title: '5XX', isNumber: true, text: ({ traffic }) => percent(traffic!.errorRatio) },
   { title: 'MEDIAN', isNumber: true, text: ({ traffic }) => latency(traffic!.medianMs) },
   { title: 'P99', isNumber: true, text: ({ traffic }) => latency(traffic!.p99Ms) },
+]
+
+/** `top` shows these only while requests fail without a response. */
+const LOSS_COLUMNS: readonly Column<ProgramInfo>[] = [
+  { title: 'FAILED', isNumber: true, text: ({ traffic }) => percent(traffic!.failureRatio) },
+  { title: 'SHED/S', isNumber: true, text: ({ traffic }) => rate(traffic!.shedPerSecond) },
+  { title: 'UNANSWERED/S', isNumber: true, text: ({ traffic }) => rate(traffic!.unansweredPerSecond) },
 ]
 
 export function nameOfProgram({ name }: Pick<ProgramInfo, 'name'>): string {
@@ -84,9 +91,13 @@ export function programTable(
 ): readonly Shown[] {
   const maxWidth = terminalWidth ?? Infinity
   const served = programs.filter(({ traffic }) => traffic !== undefined)
+  const columns = [
+    ...TRAFFIC_COLUMNS,
+    ...(served.some(({ traffic }) => hasLosses(traffic!)) ? LOSS_COLUMNS : []),
+  ]
   return [
     formatTable(COLUMNS, programs, { maxWidth }),
-    ...(served.length === 0 ? [] : [shown`\n${formatTable(TRAFFIC_COLUMNS, served, { maxWidth })}`]),
+    ...(served.length === 0 ? [] : [shown`\n${formatTable(columns, served, { maxWidth })}`]),
     ...programs.flatMap(each =>
       notesOf(each, problems, `${nameOfProgram(each)}: `, terminalWidth !== undefined),
     ),
@@ -137,16 +148,23 @@ function describeBake({ endsAtMs, message }: BakeInfo): string {
 }
 
 export function describeTraffic(traffic: ProgramTraffic): string {
-  const { errorRatio, medianMs, p99Ms } = traffic
+  const { errorRatio, medianMs, p99Ms, failureRatio, shedPerSecond, unansweredPerSecond } = traffic
   const details =
     errorRatio === undefined
       ? ''
       : `  ${percent(errorRatio)} 5xx  median ${latency(medianMs)}  p99 ${latency(p99Ms)}`
-  return `${rateOf(traffic)} requests/s${details}`
+  const losses = hasLosses(traffic)
+    ? `  ${percent(failureRatio)} failed  ${rate(shedPerSecond)} shed/s  ${rate(unansweredPerSecond)} unanswered/s`
+    : ''
+  return `${rate(traffic.requestsPerSecond)} requests/s${losses}${details}`
 }
 
-function rateOf({ requestsPerSecond }: ProgramTraffic): string {
-  return requestsPerSecond.toLocaleString('en', { maximumFractionDigits: requestsPerSecond < 10 ? 2 : 0 })
+function hasLosses({ shedPerSecond = 0, unansweredPerSecond = 0 }: ProgramTraffic): boolean {
+  return shedPerSecond + unansweredPerSecond > 0
+}
+
+function rate(perSecond: number = 0): string {
+  return perSecond.toLocaleString('en', { maximumFractionDigits: perSecond < 10 ? 2 : 0 })
 }
 
 function percent(ratio: number | undefined): string {

@@ -14,6 +14,7 @@ import { restartAny, type FileValues } from './restart-file.ts'
 interface RestartValues extends FileValues {
   readonly trial?: number
   readonly bake?: number
+  readonly allowLongPolls?: true
 }
 
 /** `conclave restart`: a rolling restart of a program that `conclave up` runs. */
@@ -40,6 +41,7 @@ export function restartCommand(): Command {
         'commit only after this time, and fail if clearly more requests or tasks fail than before',
       ).argParser(duration),
     )
+    .option('--allow-long-polls', 'for a release that adds a long poll: a request does not fail by waiting')
     .addHelpText(
       'after',
       `
@@ -59,20 +61,26 @@ Examples:
 
 async function restart(host: string | undefined, options: RestartValues, command: Command): Promise<void> {
   const { checkProgramName, withNumberedReplicas } = await import('@conclave/cluster')
+  const { warnsOfFailures } = await import('@conclave/supervisor')
   checkProgramName(options.name)
   await withCluster(options, command, async (cluster, signal) => {
     const onHost = (name: string): void => say(`Replacing the replicas on ${name}`)
     signal.addEventListener('abort', tellOfInterrupt)
     const sinceMs = nodeClock.wallMs()
+    let hasFailures = false
     const restarting = cluster.restart({
       name: options.name,
       host,
       trialMs: options.trial,
       bakeMs: options.bake,
+      allowLongPolls: options.allowLongPolls,
       apply: options.apply,
       onHost,
       onBake: tellOfBake,
-      onWarning: warn,
+      onWarning(warning) {
+        hasFailures ||= warnsOfFailures(warning)
+        warn(warning)
+      },
       signal,
     })
     await restarting.catch(async (error: unknown) => {
@@ -80,7 +88,7 @@ async function restart(host: string | undefined, options: RestartValues, command
       const failedHost = /^on (\S+), (?!the restart has not begun|.*the agent (has gone|shuts down))/.exec(
         messageOf(error),
       )?.[1]
-      if (failedHost !== undefined) await showFailure(options, sinceMs, failedHost)
+      if (failedHost !== undefined) await showFailure(options, sinceMs, failedHost, true)
       if (!messagesUseNames()) throw error
       const message = withNumberedReplicas(options.name ?? null, messageOf(error))
       throw new ConclaveError(message, { code: 'RESTART_FAILED' })
@@ -88,7 +96,8 @@ async function restart(host: string | undefined, options: RestartValues, command
     const program = (await cluster.status().catch(() => undefined))?.programs?.find(
       ({ name }) => name === options.name,
     )
-    say(program?.isStopped ? 'The release is accepted.' : 'All replicas are replaced and healthy.')
+    const result = hasFailures ? 'replaced, but requests or tasks have failed' : 'replaced and healthy'
+    say(program?.isStopped ? 'The release is accepted.' : `All replicas are ${result}.`)
   })
 }
 
