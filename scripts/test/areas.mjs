@@ -20,7 +20,7 @@ export const AREAS = {
   storage: `packages/cluster/src/{operations,storage}/ packages/conclave/src/s3/
     test/cluster/{operations,storage}/ test/conclave/store test/deploy/backups test/hub/backups`,
   programs: `packages/supervisor/ packages/cluster/src/agent/ packages/conclave/src/cli/{agents,ecosystem,commands/up,commands/restart}/
-    bench/programs/ deploy/programs/ test/cluster/agent/ test/conclave/{ecosystem/,probes} test/deploy/{deployments,gunicorn,pm2,programs}`,
+    bench/programs/ deploy/programs/ test/cluster/agent/ test/conclave/{ecosystem/,probes} test/deploy/{bake-,deployments,gunicorn,pm2,programs}`,
   services: `packages/discovery/ bench/{service,shards}/ deploy/service/ test/cluster/agent/{reach,shards} test/hub/shards
     test/conclave/{http-check,replica-calls/,services} test/deploy/{listen-address,private-routes,replica-health,service-}`,
   registry: `packages/registry/ bench/registry/ test/registry/`,

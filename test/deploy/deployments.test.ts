@@ -179,7 +179,7 @@ describe('one hub', () => {
     fleet.inject('exit', `host-${last}:${next}`)
     const both = new RegExp(`the release ${next} .*was rejected, and the rollback to ${old} .*has failed too`)
     await expectExit(await deploy(next), 1, both)
-    // A loop would show within the healer's longest backoff.
+    // The retries of the rollback must not disturb the working replicas.
     const answers = await traffic.next(30 * RATE, '/page')
     await fleet.untilStatus(status =>
       expect(status).toMatchObject({ ready: 6, problem: expect.stringMatching(both) }),
@@ -187,7 +187,7 @@ describe('one hub', () => {
     const serving = [...new Set(answers.map(({ body }) => body))].map(replica => startOf(replica).release)
     expect([old, next].map(release => serving.filter(each => each === release).length)).toEqual([2, 4])
     const attempts = startsOf(old).map(({ replica }) => hostOf(replica))
-    expect(attempts.toSorted((a, b) => a - b)).toEqual(APP_HOSTS.filter(host => host !== last))
+    expect(new Set(attempts)).toEqual(new Set(APP_HOSTS.filter(host => host !== last)))
     expect(startsOf(next)).toHaveLength(5)
     const fixed = newRelease()
     await expectExit(await deploy(fixed), 0)

@@ -37,7 +37,15 @@ test(
       /\n {4}[\d.]+ requests\/s {2}0 % 5xx {2}median [\d.]+ ms {2}p99 [\d.]+ m?s\n/,
     )
     expect((await output('top')).text).toMatch(/PROGRAM +REQUESTS\/S +5XX +MEDIAN +P99\nweb +[\d.]+ +0 % /)
-    for (const name of ['request_rate', 'error_ratio', 'latency_median_seconds', 'latency_p99_seconds'])
+    for (const name of [
+      'request_rate',
+      'error_ratio',
+      'failure_ratio',
+      'shed_rate',
+      'unanswered_rate',
+      'latency_median_seconds',
+      'latency_p99_seconds',
+    ])
       expect(await metrics()).toMatch(new RegExp(`^conclave_program_${name}\\{program="web"\\} \\d`, 'm'))
 
     link('bad')
@@ -73,7 +81,7 @@ test(
 
     await requests.stop()
     link('v1')
-    expect(await (await restart('?bakeMs=100ms')).json()).toEqual({
+    expect(await (await restart('?bakeMs=100ms&allowLongPolls=true')).json()).toEqual({
       message: 'the new replicas have had no request and no task',
       warnings: [expect.stringContaining('too little traffic')],
     })

@@ -38,6 +38,26 @@ test(
   },
 )
 
+test("bake - shows the new release's output, although the old release crashes in the rollback, which is retried", async () => {
+  const { up, link, restart, untilUp, write, path, answers, problem } = await openHosts({
+    'v1/app.cjs': `if (require('fs').existsSync('outage')) throw new Error('no database'); ${web("'one'")}`,
+    'v2/app.cjs': `console.log('the new release runs'); ${answering(500)}`,
+  })
+  const port = await freePort()
+  up(`-n 1 --rollback --listen ${port} -- node app.cjs`)
+  await untilUp(1)
+  await sendSteadily(port).next(50)
+  write('v1/outage', '')
+  link('v2')
+  const { text } = await restart('--trial 0 --bake 1h --allow-long-polls')
+  expect(text).toMatch(/the new release runs[^]*the rollback to v1 has failed too/)
+  expect(text).not.toContain('no database')
+  rmSync(path('v1/outage'))
+  await eventually(async () => expect([await answers(), await problem()]).toEqual([['one'], undefined]), {
+    timeoutMs: 90_000,
+  })
+}, 180_000)
+
 test('bake - shows its progress, rolls back at Ctrl-C, and ends when the program is stopped', async () => {
   const { up, link, conclave, untilUp, answers } = await openHosts({
     'v1/app.cjs': web("'one'"),

@@ -3,6 +3,7 @@ import { isStillRunning } from '@conclave/core'
 import { eventually, freePort } from '@conclave/testing'
 import { expect, test } from 'vitest'
 import { ask } from '../../cluster/agent/scene.ts'
+import { sendSteadily } from '../../cluster/agent/steady-requests.ts'
 import { hubScene } from '../../hub/support/scene.ts'
 import { BIN } from '../../support/conclave.ts'
 import { fileOf, openHome, underLoad, WEB, WORKER } from './support.ts'
@@ -79,6 +80,19 @@ test('apply - adds, scales, restarts and prunes, while the port stays open', { t
   })
   expect(readFileSync(home.agentFiles('.log')[0]!, 'utf8')).not.toContain('MaxListenersExceededWarning')
   expect([failed, entries()[0].programs]).toEqual([[], ['web', 'paused', 'mail']])
+})
+
+test("apply - calls of a changed check's path are no traffic", async () => {
+  const port = await freePort()
+  const checking = (path: string) =>
+    fileOf(web(port, path, { conclave: { check: `http://127.0.0.1:$PORT/${path}` } }))
+  const { ok, write } = openHome({ ...SOURCES, [FILE]: checking('health') })
+  await ok(UP)
+  write({ [FILE]: checking('ready') })
+  const probes = sendSteadily(port, ['health', 'ready'])
+  const { stderr } = await ok(`${APPLY} --bake 1s`)
+  await probes.stop()
+  expect(stderr).toContain('The release is committed: the new replicas have had no request and no task')
 })
 
 test('apply - a failure restores the settings, and a changed port gets a new agent', async () => {
