@@ -4,7 +4,7 @@ import { ShortLeaseMachine, type ShortLeaseEvent } from '../src/proof/short-leas
 const WANTED = { type: 'wanted', isWanted: true, isPaused: false } as const
 
 function machineWith(startMs?: number, choice = 0) {
-  const machine = new ShortLeaseMachine({ startMs, choice })
+  const machine = new ShortLeaseMachine({ startMs, isClosing: false, choice })
   return (nowMs: number, event: ShortLeaseEvent) => {
     const effects = machine.step({ ...event, nowMs })
     machine.validate()
@@ -67,4 +67,10 @@ test('short lease - each choice finds a free permit below the bound', () => {
     return step(0, { type: 'listed', taken: [3, 0, 9, 5] })[1]
   })
   expect(permits).toEqual([1, 2, 4].map(permit => ({ type: 'create', permit })))
+})
+
+test('short lease - the connection after a close repeats the close, and never renews', () => {
+  const machine = new ShortLeaseMachine({ startMs: 0, isClosing: true, choice: 0 })
+  expect(machine.step({ ...WANTED, nowMs: 9_000 })).toEqual([{ type: 'closeSession' }])
+  expect([machine.step({ ...WANTED, nowMs: 10_000 }), machine.wakeAtMs]).toEqual([[], undefined])
 })

@@ -31,6 +31,8 @@ export interface ShortLease {
   readonly choice: number
   /** Hubs may close the session `SHORT_LEASE_MS` after this time. `undefined`: no heartbeat can exist. */
   startMs: number | undefined
+  /** See `ShortLeaseMachineOptions`. */
+  isClosing: boolean
 }
 
 export interface ShortLeaseSettings {
@@ -74,7 +76,7 @@ export class ShortLeaseKeeper {
     this.xid = xid
     this.#channel = channel
     this.#lease = lease
-    const machine = new ShortLeaseMachine({ startMs: lease.startMs, choice: lease.choice })
+    const machine = new ShortLeaseMachine(lease)
     this.#runner = new MachineRunner(machine, clock, {
       run: effect => {
         if (effect.type !== 'store') return this.#send(effect)
@@ -121,6 +123,7 @@ export class ShortLeaseKeeper {
       case 'renew':
         return channel.sendSpecial(xid, setData, { path, data: null, version: -1 })
       case 'closeSession':
+        this.#lease.isClosing = true
         // The server then ends the connection, and the next handshake reports the end of the session.
         return channel.sendSpecial(xid, closeSession, undefined)
     }

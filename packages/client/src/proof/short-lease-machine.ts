@@ -33,6 +33,8 @@ export type ShortLeaseEffect =
 export interface ShortLeaseMachineOptions {
   /** What the session's earlier connections have stored. With a value, the heartbeat may exist. */
   readonly startMs: number | undefined
+  /** Whether an earlier connection has sent `closeSession`. It may still arrive, so the lease must never be renewed. */
+  readonly isClosing: boolean
   /** A number from 0 to below 1 that chooses among the free permits. */
   readonly choice: number
 }
@@ -45,6 +47,7 @@ export class ShortLeaseMachine implements Machine<ShortLeaseEvent, ShortLeaseEff
   readonly #choice: number
   #phase: 'idle' | 'asking' | 'creating' | 'renewing' | 'declined' | 'closing'
   #isPaused = false
+  #mustClose: boolean
   #permits = 0
   #startMs: number | undefined
   /** When the client sent its last successful write, or an earlier time. */
@@ -53,9 +56,10 @@ export class ShortLeaseMachine implements Machine<ShortLeaseEvent, ShortLeaseEff
   #sentMs: number | undefined
   #renewAtMs: number
 
-  constructor({ startMs, choice }: ShortLeaseMachineOptions) {
+  constructor({ startMs, isClosing, choice }: ShortLeaseMachineOptions) {
     this.#choice = choice
-    this.#phase = startMs === undefined ? 'idle' : 'renewing'
+    this.#phase = isClosing ? 'closing' : startMs === undefined ? 'idle' : 'renewing'
+    this.#mustClose = isClosing
     this.#startMs = startMs
     this.#previousMs = startMs ?? -Infinity
     this.#renewAtMs = this.#previousMs + SHORT_LEASE_RENEWAL_MS
@@ -67,6 +71,10 @@ export class ShortLeaseMachine implements Machine<ShortLeaseEvent, ShortLeaseEff
   }
 
   step(event: ShortLeaseEvent & { readonly nowMs: number }): readonly ShortLeaseEffect[] {
+    if (this.#mustClose) {
+      this.#mustClose = false
+      return [{ type: 'closeSession' }]
+    }
     const effects = this.#handle(event)
     if (event.nowMs < (this.wakeAtMs ?? Infinity)) return effects
     this.#sentMs = event.nowMs

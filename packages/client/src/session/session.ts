@@ -385,7 +385,7 @@ export class Session {
     const { random } = this.#options.platform
     const name =
       heartbeatPrefixOf(this.#machine.session!.sessionId) + Buffer.from(random.bytes(8)).toString('hex')
-    const lease = { name, choice: random.float(), startMs: undefined }
+    const lease = { name, choice: random.float(), startMs: undefined, isClosing: false }
     return this.#thread === undefined ? lease : new SharedShortLease(lease, this.#clock)
   }
 
