@@ -8,7 +8,7 @@ import { root } from './workspaces.mjs'
 const PAGES = [
   'README.md',
   'deploy/README.md',
-  ...['README', 'errors', 'glossary', 'limits'].map(name => `docs/${name}.md`),
+  ...['README', 'errors', 'glossary', 'guarantees', 'limits'].map(name => `docs/${name}.md`),
   ...['docs/guides', 'docs/guides/without-a-hub', 'docs/recipes', 'docs/reference/rules'].flatMap(folder =>
     readdirSync(join(root, folder))
       .filter(name => name.endsWith('.md'))

@@ -80,6 +80,7 @@ export const PROGRAMS = {
   patroni: { debian: ['patroni', 'python3-consul', '^postgresql-(client-)?[0-9]+$'], isForTests: true },
   pg: { npm: ['pg@8.23.1'], isForTests: true },
   pm2: { npm: ['pm2@7.0.4'], isForTests: true },
+  porcupine: { go: ['github.com/anishathalye/porcupine@v1.3.1'], isForTests: true },
   postgres: { debian: ['^postgresql-[0-9]+$'], isForTests: true },
   prometheus: { conda: ['prometheus'], isForTests: true },
   // conda-forge's Prometheus lacks promtool, and Debian's cannot discover targets with Consul.
@@ -91,6 +92,7 @@ export const PROGRAMS = {
     npm: ['socket.io@4.8.4', 'socket.io-adapter@2.5.9', 'socket.io-client@4.8.4'],
     isForTests: true,
   },
+  spin: { debian: ['spin'], isForTests: true },
   temporal: { conda: ['temporalio-cli'] },
   traefik: { conda: ['traefik'], isForTests: true },
   vault: { conda: ['vault'], isForTests: true },

@@ -25,7 +25,7 @@ export const AREAS = {
     test/conclave/{http-check,replica-calls/,services} test/deploy/{listen-address,private-routes,replica-health,service-}`,
   registry: `packages/registry/ bench/registry/ test/registry/`,
   hub: `packages/hub/ packages/{client,cluster}/src/hub/ packages/conclave/src/cli/commands/hub/ bench/hub/ deploy/hub/
-    test/hub/ test/deploy/{hub,three-hubs}`,
+    test/{guarantees,hub}/ test/deploy/{hub,three-hubs}`,
   machines: `packages/hub/src/{ensemble,health,peers}/ packages/conclave/src/cli/systemd/ bench/machines/ docs/guides/three-machines
     test/hub/{machine-events,sick-machines/} test/conclave/freeze test/deploy/{balancer,frozen-,production,support/,systemd,three-machines}`,
   commands: `packages/conclave/ test/conclave/`,
