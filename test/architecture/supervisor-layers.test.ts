@@ -57,7 +57,8 @@ test('supervisor - loads the proxy and undici only on demand', () => {
   expect(filesWith(/from '[./]+\/proxy\/(?!stable-port\.ts)/)).toEqual([])
   expect(files.find(({ path }) => path === 'proxy/stable-port.ts')!.imports).toEqual([
     '@conclave/core',
-    '../machines/latencies.ts',
+    '../machines/outcomes.ts',
+    '../machines/restriction.ts',
   ])
   expect(filesWith(/'undici/)).toEqual(['proxy/llhttp.ts'])
 })
