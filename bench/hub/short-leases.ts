@@ -45,12 +45,14 @@ export async function measureShortLeases(losses: number): Promise<void> {
     const moved = new Lock(healthy[0]!.zk, `/locks/${loss}-victim`).acquire().then(() => performance.now())
     await sleep(nodeClock, SETTLE_MS)
     const [shortBefore, ordinaryBefore] = [healthy, ordinary].map(countLost)
+    const sessionIds = healthy.map(({ zk }) => zk.sessionId)
     const lostAtMs = performance.now()
     hubs.signal(hub, 'SIGSTOP')
     const [movedAtMs] = await Promise.all([moved, sleep(nodeClock, WATCH_MS)])
+    const ended = healthy.filter(({ zk }, at) => zk.sessionId !== sessionIds[at]).length
     lostInAll += countLost(healthy)
     console.log(
-      `loss ${loss}: ${countLost(healthy)} of ${healthy.length} healthy short leases ended (${shortBefore} before the loss), and ${countLost(ordinary)} of ${ordinary.length} ordinary leases (${ordinaryBefore} before); the lost holder's lock moved after ${Math.round(movedAtMs - lostAtMs)} ms`,
+      `loss ${loss}: ${countLost(healthy)} of ${healthy.length} healthy short leases ended (${shortBefore} before the loss; ${ended} sessions ended too), and ${countLost(ordinary)} of ${ordinary.length} ordinary leases (${ordinaryBefore} before); the lost holder's lock moved after ${Math.round(movedAtMs - lostAtMs)} ms`,
     )
     await Promise.all([hubs.kill(hub), ...[victim, ...healthy, ...ordinary].map(({ zk }) => zk.close())])
     await hubs.serve([hub])
