@@ -90,7 +90,7 @@ export class Agenda {
 
   /** Returns all backlogs of a queue. The queue must have at least one. */
   ofQueue(queue: string): ReadonlySet<Entry> {
-    return this.#byQueue.get(queue)!
+    return this.#byQueue.get(queue) ?? new Set()
   }
 
   /** Returns a backlog only for reading. */

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { Agenda } from '../../src/dispatch/agenda.ts'
 import { backlogOf } from '../../src/jobs/static-backlog.ts'
 import { assignments, Driver, job, results } from '../support/dispatch-driver.ts'
 
@@ -38,4 +39,8 @@ test('agenda - keeps the time of a waiting job while thousands of jobs with dead
     driver.commit(driver.load(job(`short-${i}`, 0, { options: { deadlineMs: 1e9 } })))
   expect(driver.machine.inspect().backlogs).toHaveLength(1)
   expect(assignments(driver.tick(400))).toMatchObject([{ spec: { id: 'waiting' } }])
+})
+
+test('agenda - a queue without backlogs has no entries, although a cancelled task may still keep its key', () => {
+  expect([...new Agenda().ofQueue('q')]).toEqual([])
 })

@@ -13,7 +13,7 @@ function keptAfterFold(changeManifest: object) {
   ledger.apply(['keep', 'q/shared', { ...ON_A, nodeId: 'b' }], '')
   ledger.apply(['keep', 'q/unnamed'], '')
   ledger.apply(['keep', 'q/unnamed', ON_A], '')
-  ledger.apply(['keep', '#7', SHARE], '')
+  ledger.apply(['pass', '#7', [], SHARE], '')
   restoreManifest(restored, { ...JSON.parse(foldLedger(ledger, 1, CAPACITY).manifest), ...changeManifest })
   return [...restored.keptKeys]
 }
@@ -29,4 +29,8 @@ test('keep - a fold preserves the attempt of each record, unless several workers
 
 test('keep - the keys in a manifest of 0.9.0 name no attempt', () => {
   expect(keptAfterFold({ keptAttempts: undefined })[0]).toEqual(['q/named', undefined])
+})
+
+test('keep - a manifest shows no share to 0.9.0, which would take it for a key', () => {
+  expect(keptAfterFold({ keptShares: undefined }).map(([name]) => name)).not.toContain('#7')
 })

@@ -30,6 +30,8 @@ export interface Manifest {
   readonly keptKeys?: readonly string[]
   /** The attempts of `keptKeys`, in the same order. Releases up to 0.9.0 neither write nor read them. */
   readonly keptAttempts?: readonly (KeptAttempt | null)[] | undefined
+  /** They are not among `keptKeys`, because releases up to 0.9.0 would take their names for keys. */
+  readonly keptShares?: readonly (readonly [name: string, attempt: KeptAttempt | undefined])[] | undefined
   readonly pages: readonly [number: number, goneRows: string][]
   readonly outcomePages: readonly OutcomePage[]
   readonly volumes?: readonly Volume[] | undefined
@@ -88,9 +90,7 @@ export function foldLedger(ledger: Ledger, generation: number, capacity: Capacit
     taskCount: ledger.tasks.count,
     catalogue: ledger.catalogue.store(),
     producers: [...ledger.producers],
-    keptKeys: [...ledger.keptKeys.keys()],
-    keptAttempts:
-      ledger.keptKeys.size === 0 ? undefined : [...ledger.keptKeys.values()].map(each => each ?? null),
+    ...storeKept(ledger),
     pages: ledger.pages.map(page => [page.number, page.goneRows()]),
     outcomePages: ledger.outcomePages,
     volumes: volumes.length === 0 ? undefined : volumes,
@@ -123,6 +123,7 @@ export function restoreManifest(ledger: Ledger, manifest: Manifest): void {
   ledger.catalogue.restore(manifest.catalogue)
   ledger.tasks.reserve(manifest.taskCount)
   manifest.keptKeys?.forEach((key, at) => ledger.keptKeys.set(key, manifest.keptAttempts?.[at] ?? undefined))
+  for (const [name, attempt] of manifest.keptShares ?? []) ledger.keptKeys.set(name, attempt)
   for (const [producer, last] of manifest.producers) ledger.producers.set(producer, last)
 }
 
@@ -138,4 +139,14 @@ function dropEmptyPages(ledger: Ledger): number[] {
   const empty = ledger.pages.filter(({ liveRows }) => liveRows === 0)
   ledger.pages = ledger.pages.filter(({ liveRows }) => liveRows > 0)
   return empty.map(({ number }) => number)
+}
+
+function storeKept({ keptKeys }: Ledger): Pick<Manifest, 'keptKeys' | 'keptAttempts' | 'keptShares'> {
+  const keys = [...keptKeys].filter(([, attempt]) => attempt?.share === undefined)
+  const shares = [...keptKeys].filter(([, attempt]) => attempt?.share !== undefined)
+  return {
+    keptKeys: keys.map(([name]) => name),
+    keptAttempts: keys.length === 0 ? undefined : keys.map(([, attempt]) => attempt ?? null),
+    keptShares: shares.length === 0 ? undefined : shares,
+  }
 }

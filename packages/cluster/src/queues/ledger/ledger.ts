@@ -221,6 +221,7 @@ export class Ledger {
         return void this.keptKeys.set(name, isSame ? attempt : undefined)
       }
       case 'pass':
+        if (record[3] !== undefined) return void this.keptKeys.set(record[1], record[3])
         return record[2] === undefined ? void this.keptKeys.delete(record[1]) : erase(this, record[2])
       case 'begun': {
         const kind = this.#kindOf(record[1])

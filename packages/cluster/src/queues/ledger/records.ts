@@ -76,6 +76,11 @@ export type LogRecord =
   | readonly [type: 'pass', key: string]
   /** Removes outcomes. Releases before 0.5.0 would fail at a new type, but take this record for a no-op. */
   | readonly [type: 'pass', key: '', erased: readonly TaskId[]]
+  /**
+   * Keeps a cancelled attempt's share of the concurrency limits, until a plain `pass` of this name. Releases up to 0.9.0 take
+   * this record for a no-op. They would fail at a `keep` that names no key of a queue.
+   */
+  | readonly [type: 'pass', name: string, erased: readonly [], kept: KeptAttempt]
   /** The next five need format version 2. The text of `shelve` is the header, whose tasks lose their rows. */
   | readonly [type: 'shelve', id: TaskId, kind: number, dueAtMs: number, summary: ShelfSummary]
   | readonly [type: 'unshelve', id: TaskId]

@@ -174,7 +174,12 @@ export class RunningAttempts {
     // An attempt without a known worker needs no record. It ends with its lease, for which a new leader reserves the queue.
     if (isLimited && kept !== undefined) {
       const name = `#${index}`
-      this.#log.write(['keep', name, { ...kept, share: { queue: queue.name, key: this.#ready.keyOf(row) } }])
+      this.#log.write([
+        'pass',
+        name,
+        [],
+        { ...kept, share: { queue: queue.name, key: this.#ready.keyOf(row) } },
+      ])
       ends.push(() => this.#pass(name))
     }
     const attempt: AbortedAttempt = { queue: queue.name, ...(holder && { holder }) }
