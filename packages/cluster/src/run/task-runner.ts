@@ -141,6 +141,7 @@ export class TaskRunner {
   }
 
   step(event: RunEvent): void {
+    if (event.type === 'cutOff') this.#permits.onLapse()
     this.#runner.step(event)
   }
 

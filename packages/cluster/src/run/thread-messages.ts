@@ -102,8 +102,13 @@ export type ThreadCommand =
   | { readonly type: 'relinked' }
   /** See `ThreadPermit.checkStep`. */
   | { readonly type: 'pong'; readonly inheritedId: number }
-  /** See `ThreadPermit.onAnswer`. The attempts up to `staleId` are from an expired session. */
-  | { readonly type: 'permit'; readonly untilMs: number | undefined; readonly staleId: number }
+  /** See `ThreadPermit.onAnswer`. The attempts up to `staleId` are from an expired session, and those up to `lapsedId` from an ended lease. */
+  | {
+      readonly type: 'permit'
+      readonly untilMs: number | undefined
+      readonly staleId: number
+      readonly lapsedId?: number
+    }
   | { readonly type: 'terms'; readonly notice: StopNotice }
   | { readonly type: 'deadlock'; readonly id: number; readonly reason: string }
   | { readonly type: 'abort'; readonly id: number; readonly reason: AbortReason }

@@ -186,6 +186,7 @@ export class Batcher {
       const verdict = attempt?.services.permit.check(attempt, expiry && attempt.expiresInMs) ?? 'start'
       if (verdict === 'wait') return void attempt!.services.permit.renewal().then(() => this.#plan())
       if (verdict !== 'start') this.#refuse(waiter, verdict)
+      else if (attempt !== undefined && mayHaveMoved(attempt)) this.#refuse(waiter, 'stale')
       else if (members.push(waiter) === this.size || group.key === ALONE) break
     }
     if (members.length === 0) return
@@ -240,6 +241,13 @@ export class Batcher {
     this.#waiting--
     this.#plan()
   }
+}
+
+/** Whether another worker may have run this waiting task. The leader's abort can arrive after a new lease. */
+function mayHaveMoved(attempt: RunningAttempt): boolean {
+  return (
+    attempt.services.permit.hasLapsed(attempt) && attempt.batchStage === 'unstarted' && attempt.mayRestart
+  )
 }
 
 /** Returns the key of the attempt's `Group`. */

@@ -28,6 +28,7 @@ export class PermitRelay {
   readonly #ports: RelayPorts
   readonly #unsubscribe: (() => void) | undefined
   #staleId = 0
+  #lapsedId = 0
   #limited: readonly string[] = []
   /** Runs while the node has no permit. */
   #timer: Timer | undefined
@@ -51,8 +52,14 @@ export class PermitRelay {
     if (leftMs <= 0) step({ type: 'session', isValid: false })
     // The terms go first, so that no attempt starts under older terms.
     this.#sendTerms()
-    sendToAll({ type: 'permit', untilMs: leftMs > 0 ? nowMs + leftMs : undefined, staleId: this.#staleId })
+    const untilMs = leftMs > 0 ? nowMs + leftMs : undefined
+    sendToAll({ type: 'permit', untilMs, staleId: this.#staleId, lapsedId: this.#lapsedId })
     if (leftMs > 0 && !wasValid) step({ type: 'session', isValid: true })
+  }
+
+  /** The worker is cut off. The threads learn that with their next permit, which they need before any start. */
+  onLapse(): void {
+    this.#lapsedId = this.#ports.lastId()
   }
 
   /** Call this before a thread gets attempts. */

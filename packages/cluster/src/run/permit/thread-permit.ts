@@ -54,6 +54,7 @@ export class ThreadPermit {
   /** The monotonic clock stands still while the machine is suspended. */
   #untilDateMs = -Infinity
   #staleId = 0
+  #lapsedId = 0
   #isAsking = false
   #answer: Deferred<void> | undefined
   readonly #pings: { sentAt: Moment; followsLatePong: boolean; pong: Deferred<void> }[] = []
@@ -86,6 +87,11 @@ export class ThreadPermit {
     if (id <= this.#staleId) return 'stale'
     if (expiresInMs <= 0) return 'late'
     return this.isValid ? 'start' : 'wait'
+  }
+
+  /** Whether a lease has ended since the attempt was assigned. A new lease does not show that the task has stayed with this worker. */
+  hasLapsed({ id, spec }: Pick<Attempt, 'id' | 'spec'>): boolean {
+    return spec.lane !== 'call' && id <= this.#lapsedId
   }
 
   /**
@@ -138,12 +144,13 @@ export class ThreadPermit {
   }
 
   /** `untilMs` is by `processMs`, and absent in a refusal. */
-  onAnswer(untilMs: number | undefined, staleId: number): void {
+  onAnswer(untilMs: number | undefined, staleId: number, lapsedId: number = 0): void {
     const [nowMs, dateMs] = [realClock.nowMs(), nodeClock.wallMs()]
     const leftMs = (untilMs ?? -Infinity) - processMs()
     this.#untilMs = nowMs + leftMs
     this.#untilDateMs = dateMs + leftMs
     this.#staleId = staleId
+    this.#lapsedId = lapsedId
     // A permit follows each refusal unasked.
     this.#isAsking = untilMs === undefined
     this.#answer?.resolve()

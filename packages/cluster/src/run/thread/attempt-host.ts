@@ -155,7 +155,7 @@ export class AttemptHost {
       case 'pong':
         return this.#permit.onPong(command.inheritedId)
       case 'permit':
-        return this.#permit.onAnswer(command.untilMs, command.staleId)
+        return this.#permit.onAnswer(command.untilMs, command.staleId, command.lapsedId)
       case 'terms':
         return this.#permit.onNotice(command.notice)
       case 'deadlock':

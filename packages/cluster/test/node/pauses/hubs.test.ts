@@ -52,6 +52,8 @@ const RARE_PLANS = {
   "a hub freezes while it attaches to a worker's seat":
     'once,3,0,0,1500:hub1.crash.500,hub2.38.after:hub2.freeze.25000',
   'a lease ends during a batch': 'batches,1,0,0,4000:hub.crash.16000',
+  'a thawed worker gets a new lease before the abort of the tasks that wait for a batch':
+    'batches,3,0,916131,2389:c.freeze.25000,6369:a.cutOff.25000',
   'a new leader misses a worker with exclusive tasks from the end of a queue':
     'retries,1,0,0,4000:b.cutOff.10000,0:hub.crash.500',
 }
