@@ -15,6 +15,8 @@ export * from './session/connect-setting.ts'
 export * from './session/connect-string.ts'
 export * from './session/connection-state.ts'
 export { protectedName } from './helpers/create-protected.ts'
+export { isPresent } from './helpers/is-present.ts'
+export { listShared, oncePerList } from './helpers/shared-listing.ts'
 export type { Data } from './data.ts'
 export * from './errors.ts'
 export {

@@ -1,9 +1,8 @@
-import { NoNodeError, type Watcher, type ZooKeeper } from '@conclave/client'
+import { listShared, NoNodeError, oncePerList, type Watcher, type ZooKeeper } from '@conclave/client'
 import { assert, checkOptions, codeOf, UsageError, uuid } from '@conclave/core'
 import { childPath, type Stat } from '@conclave/protocol'
 import { ensureContainer } from './ensure-container.ts'
 import { guaranteedDelete } from './guaranteed-delete.ts'
-import { listShared, oncePerList } from './shared-listing.ts'
 import { until } from './until.ts'
 import { limited, limitedCall, WAIT_OPTIONS, type WaitOptions } from './wait.ts'
 

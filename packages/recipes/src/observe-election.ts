@@ -1,10 +1,9 @@
-import { NoNodeError, type ReadOptions, type ZooKeeper } from '@conclave/client'
+import { listShared, NoNodeError, type ReadOptions, type ZooKeeper } from '@conclave/client'
 import { childPath } from '@conclave/protocol'
 import { isKeptPlace } from './election-rule.ts'
 import { fencingTokenOf } from './fencing-tokens.ts'
 import { follow } from './follow.ts'
 import { inOrder } from './queue/contenders.ts'
-import { listShared } from './shared-listing.ts'
 
 /** A leader in office. */
 export interface Leader {

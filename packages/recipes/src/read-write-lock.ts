@@ -1,4 +1,4 @@
-import type { Data, ZooKeeper } from '@conclave/client'
+import { oncePerList, type Data, type ZooKeeper } from '@conclave/client'
 import { checkOptions, processName, type OptionNames } from '@conclave/core'
 import { baseName, childPath } from '@conclave/protocol'
 import { awaitBriefly } from './clean-up.ts'
@@ -8,7 +8,6 @@ import type { LockOptions } from './lock.ts'
 import { Contender, type Queue } from './queue/contender.ts'
 import { oneAtATime, type EntryRule } from './queue/contenders.ts'
 import { QueuedRight } from './queue/queued-right.ts'
-import { oncePerList } from './shared-listing.ts'
 
 const READ = '__READ__'
 const WRITE = '__WRIT__'

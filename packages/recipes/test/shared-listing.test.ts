@@ -1,8 +1,8 @@
-import type { ZooKeeper } from '@conclave/client'
+import { listShared, type ZooKeeper } from '@conclave/client'
 import { DoubleBarrier, LeaderElection, Lock, ReadWriteLock, Semaphore, TtlLocks } from '@conclave/recipes'
 import { expect, test } from 'vitest'
-import { listShared } from '../src/shared-listing.ts'
-import { Simulation } from './support/simulation.ts'
+import { inOrder } from '../src/queue/contenders.ts'
+import { noting, Simulation } from './support/simulation.ts'
 
 const simulation = new Simulation()
 const CI = { tags: ['ci'] }
@@ -71,25 +71,95 @@ test.for([
   },
 )
 
-test(
-  'Lock - waiters that share lists enter alone and in their order, with one list per turn',
+test.for([1, 3])(
+  'Lock - the waiters of %d connections enter alone and in their order, with a few lists',
   CI,
-  async () => {
-    const zk = await simulation.connect()
-    await zk.ensurePath('/right')
-    const lists = countLists(zk)
+  async count => {
+    const clients = await Promise.all(many(count, () => simulation.connect()))
+    await clients[0]!.ensurePath('/right')
+    const lists = clients.map(countLists)
     const turns: string[] = []
-    const enter = (index: number) =>
-      new Lock(zk, '/right').withLock(async () => {
-        turns.push(`in ${index}`)
+    const enter = (index: number, zk = clients[index % count]!) =>
+      new Lock(zk, '/right').withLock(async ({ path }) => {
+        const place = Number(path.slice(-10))
+        turns.push(`in ${place}`)
         await zk.exists('/')
-        turns.push(`out ${index}`)
+        turns.push(`out ${place}`)
       })
-    await Promise.all(many(50, enter))
-    expect(turns).toEqual(many(50, index => [`in ${index}`, `out ${index}`]).flat())
-    expect(lists()).toBeLessThanOrEqual(50 + FEW)
+    await Promise.all(many(WAITERS, index => enter(index)))
+    expect(turns).toEqual(many(WAITERS, index => [`in ${index}`, `out ${index}`]).flat())
+    for (const each of lists) expect(each()).toBeLessThanOrEqual(FEW)
   },
 )
+
+/** Starts a long line of waiters, which keep the lock once they have it. */
+async function longLine() {
+  const zk = await simulation.connect()
+  const entered: number[] = []
+  const stops = many(40, () => new AbortController())
+  const leases = stops.map(({ signal }, index) =>
+    noting(entered, index, new Lock(zk, '/right').acquire({ signal })),
+  )
+  await settle()
+  return { zk, entered, stops, leases }
+}
+
+test('long line - waiters that give up admit nobody while the holder remains', async () => {
+  const holder = await new Lock(await simulation.connect(), '/right').acquire()
+  const { entered, stops } = await longLine()
+  for (const index of [2, 1, 0, 3]) {
+    stops[index]!.abort()
+    await settle()
+  }
+  expect(entered).toEqual([])
+  await holder.release()
+  await settle()
+  expect(entered).toEqual([4])
+})
+
+test('long line - a waiter whose znode was deleted queues again', async () => {
+  const other = await simulation.connect()
+  const holder = await new Lock(other, '/right').acquire()
+  const { entered, leases } = await longLine()
+  await (await holder.release().then(() => leases[0]!)).release()
+  const current = await leases[1]!
+  const { children } = await other.getChildren('/right')
+  await other.delete(`/right/${inOrder(children)[1]}`)
+  await current.release()
+  await settle()
+  expect(entered).toEqual([0, 1, 3])
+  expect((await other.exists('/right'))!.numChildren).toBe(38)
+})
+
+test('long line - waiters of an expired session queue again behind a later contender', async () => {
+  const other = await simulation.connect()
+  const holder = await new Lock(other, '/right').acquire()
+  const { zk, entered } = await longLine()
+  const later = new Lock(other, '/right').acquire()
+  await settle()
+  simulation.expire(zk)
+  await simulation.pass(3_000)
+  await holder.release()
+  await later
+  await settle()
+  expect(entered).toEqual([])
+  await (await later).release()
+  await settle()
+  expect(entered).toHaveLength(1)
+})
+
+test('long line - a writer that downgrades still holds up the waiters of a Lock at its path', async () => {
+  const writer = await new ReadWriteLock(await simulation.connect(), '/right').write.acquire()
+  const { entered, stops } = await longLine()
+  stops[0]!.abort()
+  await settle()
+  const reader = await writer.downgrade()
+  await settle()
+  expect(entered).toEqual([])
+  await reader.release()
+  await settle()
+  expect(entered).toEqual([1])
+})
 
 test('ReadWriteLock - the readers behind a writer enter with a few lists', CI, async () => {
   const zk = await simulation.connect()
@@ -111,6 +181,21 @@ test('DoubleBarrier - the members of one connection enter and leave with a few l
   await Promise.all(members.map(member => member.leave()))
   expect(lists()).toBeLessThanOrEqual(2 * FEW)
   expect((await zk.getChildren('/barrier')).children).toEqual([])
+})
+
+test('Lock - waiters whose creates lose their replies find their znodes with a few lists', CI, async () => {
+  const [holder, zk] = [await simulation.connect(), await simulation.connect()]
+  const first = await new Lock(holder, '/right').acquire()
+  const lists = countLists(zk)
+  simulation.cutAfter(1_000)
+  const turns = Promise.all(many(WAITERS, () => new Lock(zk, '/right').withLock(() => {})))
+  await simulation.pass(3_000)
+  await settle()
+  expect(zk.metrics.connections).toBe(2)
+  expect((await holder.exists('/right'))!.numChildren).toBe(WAITERS + 1)
+  expect(lists()).toBeLessThanOrEqual(FEW)
+  await first.release()
+  await turns
 })
 
 test('shared list - a call never joins a list that is already on its way', async () => {

@@ -13,8 +13,12 @@ import {
 } from '../errors.ts'
 import type { CreateOptions, Operations } from '../operations.ts'
 import { NoAuthError, NoNodeError } from '../server-errors.ts'
+import { listShared } from './shared-listing.ts'
 
-interface Client extends Pick<Operations, 'create' | 'exists' | 'getAcl' | 'getChildren' | 'sync'> {
+interface Client extends Pick<
+  Operations,
+  'create' | 'exists' | 'getAcl' | 'getChildren' | 'forgetWatcher' | 'sync'
+> {
   readonly session: SessionInfo
   readonly sessionId: bigint | undefined
   readonly state: ConnectionState
@@ -86,7 +90,7 @@ async function findUntilAnswered(
       return await find(zk, parentPath(path), name, signal)
     } catch (error) {
       const context = unknownOutcome(path)
-      if (error instanceof AbortedError) throw new AbortedError({ ...context, cause: error.cause })
+      if (signal?.aborted === true) throw new AbortedError({ ...context, cause: signal.reason })
       if (error instanceof ClientClosedError || zk.state === 'closed') throw new ClientClosedError(context)
       if (!isTransient(error)) throw error
     }
@@ -114,7 +118,7 @@ async function find(
   signal: AbortSignal | undefined,
 ): Promise<{ path: string; stat: Stat } | undefined> {
   await zk.sync(parent, { signal })
-  const { children } = await zk.getChildren(parent, { signal }).catch((error: unknown) => {
+  const { children } = await listShared(zk, parent, { signal }).catch((error: unknown) => {
     if (error instanceof NoNodeError) return { children: [] as readonly string[] }
     throw error
   })

@@ -2,6 +2,7 @@ import {
   ClientClosedError,
   isTransient,
   LEASE_MARGIN_PART,
+  listShared,
   NoNodeError,
   type Data,
   type Stat,
@@ -17,7 +18,6 @@ import { ensureContainer } from '../ensure-container.ts'
 import { historyFor, newFencingToken, prefetchTokenOffset } from '../fencing-tokens.ts'
 import { guaranteedDelete } from '../guaranteed-delete.ts'
 import type { Lease } from '../lease.ts'
-import { listShared } from '../shared-listing.ts'
 import { limited, type WaitOptions } from '../wait.ts'
 import {
   ContenderMachine,
@@ -26,7 +26,8 @@ import {
   type EndReason,
   type Reply,
 } from './contender-machine.ts'
-import { hasSpentNumber, type EntryRule } from './contenders.ts'
+import { hasSpentNumber, oneAtATime, type EntryRule } from './contenders.ts'
+import { LongLine } from './long-line.ts'
 import { renumber } from './renumber.ts'
 
 /**
@@ -102,6 +103,7 @@ export class Contender {
   #call: string | undefined
   /** Persistent znodes among the children, which are not contenders. */
   readonly #ignored = new Set<string>()
+  #line: LongLine | undefined
   #remove: (path: string) => Promise<void>
   #removal: Promise<void> = Promise.resolve()
   /** The last failure, for the error that ends the wait. */
@@ -214,6 +216,7 @@ export class Contender {
       case 'ended':
         for (const off of this.#offs) off()
         this.#setAwaited(undefined)
+        this.#line?.leave(this)
         if (this.#call !== undefined) this.#zk.forgetWatcher(this.#call, this.#onChanged)
         this.#endReason = effect.reason
         this.#over?.abort(this.#endedError(effect.reason))
@@ -268,7 +271,7 @@ export class Contender {
           guaranteedDelete(this.#zk, own).catch(() => {})
           throw error
         })
-        return { type: 'entered', name: baseName(own), token, children: await listing }
+        return { type: 'entered', name: baseName(own), token, children: this.#withoutIgnored(await listing) }
       } catch (error) {
         if (!(error instanceof NoNodeError)) throw error
       }
@@ -308,7 +311,8 @@ export class Contender {
   async #list(): Promise<Reply> {
     // The watch is set before the list is read, so the contender misses no hand-over.
     if (this.#queue.takesOffice === true) this.#awaitCall().catch(() => {})
-    return { type: 'listed', children: await this.#children() }
+    const children = await (this.#line?.readUpTo(this.#machine.inspect().own) ?? this.#children())
+    return { type: 'listed', children: this.#withoutIgnored(children) }
   }
 
   async #awaitCall(): Promise<void> {
@@ -321,7 +325,14 @@ export class Contender {
 
   async #children(): Promise<readonly string[]> {
     const watch = this.#queue.watchesList === true ? this.#onChanged : undefined
-    const { children } = await listShared(this.#zk, this.#queue.path, { watch })
+    const { path, rule } = this.#queue
+    const { children } = await listShared(this.#zk, path, { watch })
+    if (rule === oneAtATime && this.#endReason === undefined)
+      this.#line = LongLine.keep(this.#zk, path, children, this)
+    return children
+  }
+
+  #withoutIgnored(children: readonly string[]): readonly string[] {
     return this.#ignored.size === 0 ? children : children.filter(name => !this.#ignored.has(name))
   }
 

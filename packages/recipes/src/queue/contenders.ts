@@ -1,5 +1,5 @@
+import { oncePerList } from '@conclave/client'
 import { sequenceOf } from '@conclave/protocol'
-import { oncePerList } from '../shared-listing.ts'
 
 /** A child with a sequence number. */
 interface Contender {

@@ -1,7 +1,6 @@
-import { NoNodeError, type Acl, type ZooKeeper } from '@conclave/client'
+import { listShared, NoNodeError, type Acl, type ZooKeeper } from '@conclave/client'
 import { codeOf, deferred, messageOf, orAborted, UsageError } from '@conclave/core'
 import { childPath } from '@conclave/protocol'
-import { listShared } from '../shared-listing.ts'
 
 export interface RenumberOptions {
   /** The `czxid` of a child that has got a spent number. A newer parent has fresh numbers. */

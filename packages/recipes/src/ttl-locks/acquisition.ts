@@ -1,7 +1,6 @@
-import { shutdownOf, type TransactionOp, type ZooKeeper } from '@conclave/client'
+import { listShared, shutdownOf, type TransactionOp, type ZooKeeper } from '@conclave/client'
 import { codeOf } from '@conclave/core'
 import { childPath, LOCK_BLOCK_PATH, type Stat } from '@conclave/protocol'
-import { listShared } from '../shared-listing.ts'
 import { LockCall, type Grant } from './lock-call.ts'
 import {
   dropOps,

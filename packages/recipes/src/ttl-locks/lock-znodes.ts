@@ -5,11 +5,10 @@
 //       <random id>      the mark, which tells this holder from a later one with the same version
 //     <ticket>-waiter    ephemeral, with the owner as data
 
-import { NoNodeError, type TransactionOp, type ZooKeeper } from '@conclave/client'
+import { NoNodeError, oncePerList, type TransactionOp, type ZooKeeper } from '@conclave/client'
 import { UsageError } from '@conclave/core'
 import { childPath, type Stat } from '@conclave/protocol'
 import { decodeRecord, encodeRecord } from '../record-format.ts'
-import { oncePerList } from '../shared-listing.ts'
 
 const LOCK_SUFFIX = '.ttl-lock'
 const WAITER_SUFFIX = '-waiter'

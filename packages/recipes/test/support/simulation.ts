@@ -33,6 +33,11 @@ export class Simulation {
     return this.#simulated.clock.advance(forMs)
   }
 
+  /** Breaks the newest connection once its client has received this many more bytes. */
+  cutAfter(bytes: number): void {
+    ;[...this.#simulated.network.connections].at(-1)!.cutAfter('toClient', bytes)
+  }
+
   /** Expires the client's session on the server. */
   expire({ session }: ZooKeeper): void {
     this.#simulated.server.expireSession(session.sessionId)
@@ -40,7 +45,7 @@ export class Simulation {
 }
 
 /** Notes the name when the promise resolves. */
-export function noting<T>(names: string[], name: string, promise: Promise<T>): Promise<T> {
+export function noting<Name, T>(names: Name[], name: Name, promise: Promise<T>): Promise<T> {
   const noted = promise.then(value => (names.push(name), value))
   // The client is closed at the end of the test.
   noted.catch(() => {})

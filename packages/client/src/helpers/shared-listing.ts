@@ -1,8 +1,13 @@
 // Each waiter of a recipe needs the list of all waiters. If each read its own list, a burst of n waiters would cost n² names, and
 // delay the other replies of the connection until its leases end.
 
-import { outsideRequests, type Stat, type Watcher, type ZooKeeper } from '@conclave/client'
 import { deferred, orAborted, type Deferred } from '@conclave/core'
+import type { Stat } from '@conclave/protocol'
+import type { Operations } from '../operations.ts'
+import { outsideRequests } from '../shedding/request-context.ts'
+import type { Watcher } from '../watches/watched-event.ts'
+
+type Client = Pick<Operations, 'getChildren' | 'forgetWatcher'>
 
 /** Several callers get the same object, so nobody may modify it. */
 interface Listing {
@@ -17,13 +22,16 @@ interface ListOptions {
 }
 
 /** By client and path, while a request is in flight: the round that follows that request, once a caller waits for it. */
-const nextRounds = new WeakMap<ZooKeeper, Map<string, Round | undefined>>()
+const nextRounds = new WeakMap<Client, Map<string, Round | undefined>>()
 
 /**
  * Like `getChildren`, but a client has at most one such request in flight for each path. All calls that arrive meanwhile share
  * the next request. A call never joins a request that is already sent, so its list shows all earlier writes of this client.
+ * After an abort, it rejects with the signal's reason.
+ *
+ * @internal
  */
-export function listShared(zk: ZooKeeper, path: string, options: ListOptions = {}): Promise<Listing> {
+export function listShared(zk: Client, path: string, options: ListOptions = {}): Promise<Listing> {
   const rounds = nextRounds.get(zk) ?? new Map<string, Round | undefined>()
   nextRounds.set(zk, rounds)
   const send = (round: Round | undefined): void => {
@@ -38,7 +46,7 @@ export function listShared(zk: ZooKeeper, path: string, options: ListOptions = {
   return listing
 }
 
-/** Returns a function that calls `derive` once per list, however many waiters share that list. */
+/** Returns a function that calls `derive` once per list, however many waiters share that list. @internal */
 export function oncePerList<T>(
   derive: (children: readonly string[]) => T,
 ): (children: readonly string[]) => T {
@@ -51,13 +59,13 @@ export function oncePerList<T>(
 
 /** One request, and the callers that share it. */
 class Round {
-  readonly #zk: ZooKeeper
+  readonly #zk: Client
   readonly #path: string
   readonly #listing: Deferred<Listing> = deferred()
   /** Each watcher, with the function that stops following its signal. */
   readonly #watchers = new Map<Watcher, () => void>()
 
-  constructor(zk: ZooKeeper, path: string) {
+  constructor(zk: Client, path: string) {
     this.#zk = zk
     this.#path = path
   }
