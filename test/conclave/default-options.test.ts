@@ -90,7 +90,8 @@ test('defaults - replicas with and without them share the lead, the shards and t
     const shop = cluster.service('shop')
     const shards = shop.shards(2, () => id)
     const server = createServer(({ url }, response) => {
-      const answer = url === '/' ? Promise.resolve(id) : shards.asOwner(url!, ({ state }) => state)
+      const routes = { '/': async () => id, '/leader': () => shop.asLeader(() => id) }
+      const answer = routes[url!]?.() ?? shards.asOwner(url!, ({ state }) => state)
       answer.then(
         text => response.end(text),
         error => response.writeHead(error.statusCode, error.headers).end(),
@@ -108,11 +109,11 @@ test('defaults - replicas with and without them share the lead, the shards and t
   for (const shop of shops) {
     await eventually(async () => (await shop.fetchAll('/')).length === 2)
     await eventually(async () => new Set(await ownersOf(shop)).size === 2)
-    expect(await textOf(shop.fetchLeader('/'))).toBe('new')
+    expect(await textOf(shop.fetchLeader('/leader'))).toBe('new')
   }
   isHealthy = false
   await eventually(() => leader === 'old')
-  for (const shop of shops) expect(await textOf(shop.fetchLeader('/'))).toBe('old')
+  for (const shop of shops) expect(await textOf(shop.fetchLeader('/leader'))).toBe('old')
 })
 
 test("defaults - an agent uses them, and keeps them from its replicas' code", async () => {
