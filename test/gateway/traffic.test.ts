@@ -51,7 +51,10 @@ test(
     link('bad')
     await picture.getByRole('button', { name: 'Restart', exact: true }).click()
     await page.getByLabel('Bake time').fill('1h')
+    await page.getByLabel('Allow long polls').check()
+    const posted = page.waitForRequest(/\/restart\?/)
     await page.getByRole('button', { name: 'Restart the program' }).click()
+    expect(new URL((await posted).url()).search).toBe('?bakeMs=1h&allowLongPolls=true')
     await picture.getByText(/fails more often: .* Now 1 replica runs v1/).waitFor()
     await chart.getByText(/Restart at .*, rolled back/).waitFor()
 

@@ -46,10 +46,13 @@ function ProgramPicture(program: Program): JSX.Element {
   const { ask, dialog } = useConfirmation()
   const [isAsking, setAsking] = useState(false)
   const [baked, setBaked] = useState<BakeResult>()
-  const restart = (bakeTime: string): void => {
+  const restart = (bakeTime: string, allowLongPolls: boolean): void => {
     setBaked(undefined)
-    const path = url`/programs/${name!}/restart`
-    act('POST', bakeTime === '' ? path : path + url`?bakeMs=${bakeTime}`, { onDone: setBaked })
+    const query = new URLSearchParams({
+      ...(bakeTime !== '' && { bakeMs: bakeTime }),
+      ...(allowLongPolls && { allowLongPolls: 'true' }),
+    }).toString()
+    act('POST', url`/programs/${name!}/restart` + (query && `?${query}`), { onDone: setBaked })
   }
   return (
     <section aria-label={`Program ${programName(program)}`}>

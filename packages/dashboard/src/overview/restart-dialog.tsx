@@ -6,13 +6,14 @@ import type { Question } from '../frame/use-confirmation.tsx'
 interface RestartDialogProps {
   readonly question: Question
   /** `bake` is a duration as the user has typed it, or empty. */
-  readonly onRestart: (bake: string) => void
+  readonly onRestart: (bake: string, allowLongPolls: boolean) => void
   readonly onClose: () => void
 }
 
 /** Asks before a restart, and offers to bake the release. It closes at the confirmation, because a bake takes minutes. */
 export function RestartDialog({ question, onRestart, onClose }: RestartDialogProps): JSX.Element {
   const [bake, setBake] = useState('')
+  const [allowLongPolls, setAllowLongPolls] = useState(false)
   return (
     <FormDialog
       title={question.title}
@@ -23,7 +24,7 @@ export function RestartDialog({ question, onRestart, onClose }: RestartDialogPro
       onClose={onClose}
       onSubmit={() => {
         onClose()
-        onRestart(bake.trim())
+        onRestart(bake.trim(), allowLongPolls)
       }}
     >
       {question.consequences.map(sentence => (
@@ -39,6 +40,10 @@ export function RestartDialog({ question, onRestart, onClose }: RestartDialogPro
           value={bake}
           onInput={({ currentTarget }) => setBake(currentTarget.value)}
         />
+      </label>
+      <label class="check">
+        <input type="checkbox" checked={allowLongPolls} onChange={() => setAllowLongPolls(!allowLongPolls)} />
+        Allow long polls that this release adds
       </label>
       <p class="note">
         With a bake time, the restart fails if clearly more requests or tasks fail than before. Keep this page
