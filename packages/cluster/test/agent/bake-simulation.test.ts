@@ -1,5 +1,6 @@
 // @module-tag ci
 
+import { risenSources } from '@conclave/supervisor'
 import { seededRandom } from '@conclave/testing'
 import { expect, test } from 'vitest'
 import { comparisonOf, whyUnproven } from '../../src/operations/fleet/restart-bake.ts'
@@ -162,6 +163,38 @@ test('bake - rejects failures that only the sum of all hosts shows', () => {
     Object.assign(world.traffic, { hasRequests: () => false, hasTask: () => tasks-- > 0 }).start()
   })
   expect([failure, world.serving]).toEqual([expect.stringContaining('100 % (12 of 12)'), six('v1')])
+})
+
+test('bake - commits a burst that only the sum of all hosts shows', () => {
+  const world = open(1)
+  world.run(300_000)
+  // The old replicas take all requests until the bake begins.
+  world.traffic.hasRequests = () => false
+  const restart = bake(world, 'v2', () => {
+    const first = Math.ceil(world.nowMs / 1_000) + 1
+    world.traffic.hasRequests = second => second >= first && second < first + 10
+    world.traffic.burstShare = second => (second === first + 9 ? 0.7 : 0)
+  })
+  expect([restart.outcome, whyUnproven(comparisonOf(agentsOf(world), restart.id))]).toEqual([
+    'committed',
+    expect.stringContaining('may fail more often'),
+  ])
+  expect(risenSources(comparisonOf(agentsOf(world), restart.id))).toEqual(['requests'])
+})
+
+test('bake - names the flag for long polls that only the sum of all hosts shows', () => {
+  const world = open(1, { ...OPTIONS, hasTraffic: false })
+  const { failure } = bake(world, 'polls', () => {
+    for (const host of world.hosts)
+      host.step({
+        type: 'answered',
+        id: host.routed[0]!.replica.id,
+        failures: 0,
+        latencies: {},
+        unanswered: 4,
+      })
+  })
+  expect(failure).toMatch(/100 % \(12 of 12\).* --allow-long-polls/)
 })
 
 test('traffic - the views show a release that hangs, although it sends no 5xx', () => {

@@ -15,6 +15,15 @@ const SPANS = [10, 15, 30, 60, 120, MAX_SAMPLES]
 const SCORE_MARGIN = 5
 /** A bad second continues a burst if it follows the last within this time. */
 const BURST_GAP_MS = 2 * SLOT_MS
+/** The traffic of suspects follows this many of their latest samples. */
+const PACING_SPAN = 5
+const MAX_PER_SECOND = 20
+
+/** The outcomes that each second needs. A rare failure needs many to show, but only about two of them fail. */
+export function neededPerSecond(samples: readonly Sample[]): number {
+  const { count, failures } = totalOf(samples.slice(-PACING_SPAN))
+  return Math.max(1, Math.min(MAX_PER_SECOND, Math.round((2 * (count - failures)) / (failures + 1))))
+}
 
 /** Returns the outcomes that show a lasting rise, if there are any. */
 export function findLastingRise(before: readonly Sample[], after: readonly Sample[]): Tally | undefined {
@@ -42,7 +51,21 @@ function isLasting(before: readonly Sample[], recent: readonly Sample[], limit: 
   if (span >= SPANS[0]! && !scores.includes(0)) return true
   // A short baseline stands for a longer one with the same pattern.
   const worst = highestSum(scoresOf(before, limit), span) * Math.max(1, span / Math.max(1, before.length))
-  return highestSum(scores, span) >= Math.max(minScoreOf(span), 2 * worst + SCORE_MARGIN)
+  const usualShare = shareOf(totalOf(before))
+  const byChance = recent.reduce((sum, { value }) => sum + chanceScoreOf(value.count, usualShare, limit), 0)
+  return highestSum(scores, span) >= Math.max(minScoreOf(span), 2 * Math.max(worst, byChance) + SCORE_MARGIN)
+}
+
+/** The expected score of a second at the usual share of failures. A suspect's seconds have fewer outcomes than the baseline's, so they vary more. */
+function chanceScoreOf(count: number, share: number, limit: number): number {
+  if (count > MAX_PER_SECOND) return 0
+  // The terms of the binomial distribution.
+  let [term, chance] = [(1 - share) ** count, 1]
+  for (let failures = 0; failures <= limit * count; failures++) {
+    chance -= term
+    term *= ((count - failures) / (failures + 1)) * (share / (1 - share))
+  }
+  return chance * (2 - chance)
 }
 
 /** A bad second scores 1, or 2 if it begins a burst, because separate bursts are better evidence than one long burst. */

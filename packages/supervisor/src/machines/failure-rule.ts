@@ -2,12 +2,14 @@
 // so the rule compares Wilson score intervals, which widen as the counts shrink. It treats outcomes as independent, so it is quick,
 // but a single burst satisfies it. `burst-rule.ts` builds on it.
 
-import { describeSource, NO_OUTCOMES, type Tallies, type Tally } from './tallies.ts'
+import { describeSource, NO_OUTCOMES, REQUESTS, type Tallies, type Tally } from './tallies.ts'
 
 /** The outcomes before a restart, and those of its new replicas. @internal */
 export interface Comparison {
   readonly before: Tallies
   readonly after: Tallies
+  /** Some of the new replicas' requests have failed only by waiting. */
+  readonly hasWaits?: boolean | undefined
 }
 
 export const MIN_FAILURES = 5
@@ -24,6 +26,8 @@ const DOUBT_WITHOUT_BASELINE = 0.25
 
 const RISE = 'the new release fails more often'
 const DOUBT = 'the new release may fail more often, but the evidence is too thin to reject it'
+const LONG_POLL_ADVICE =
+  'requests that waited too long count as failed, so pass --allow-long-polls or allowLongPolls if the release adds a long poll'
 
 export function isClearRise(before: Tally, after: Tally): boolean {
   if (after.failures < MIN_FAILURES) return false
@@ -38,7 +42,8 @@ export function risenSources({ before, after }: Comparison): readonly string[] {
 
 /** @internal */
 export function describeRise(source: string, comparison: Comparison): string {
-  return `${RISE}: ${describeRates(source, comparison)}`
+  const rise = `${RISE}: ${describeRates(source, comparison)}`
+  return source === REQUESTS && comparison.hasWaits === true ? `${rise}; ${LONG_POLL_ADVICE}` : rise
 }
 
 /** Describes the first source whose failures have probably risen. It is for a release that was not rejected. @internal */

@@ -1,6 +1,6 @@
-import type { Comparison } from './failure-rule.ts'
 import type { FleetReleases } from './mixed-releases.ts'
 import type { Outcomes } from './outcomes.ts'
+import type { Findings } from './release-evidence.ts'
 import type { Release } from './release.ts'
 import type { Rollout, RolloutEffect } from './rollout-machine.ts'
 
@@ -29,7 +29,7 @@ export interface FirstRelease {
 }
 
 /** The outcomes of the latest restart with `bakeMs`. @internal */
-export interface BakeReport extends Comparison {
+export interface BakeReport extends Findings {
   readonly id: string
   /** The host awaits a verdict, so the caller should wait too. Absent up to 0.9.0. */
   readonly isSuspect?: boolean | undefined

@@ -1,4 +1,4 @@
-import { findLastingRise, MAX_SAMPLES, type Sample } from './burst-rule.ts'
+import { findLastingRise, MAX_SAMPLES, neededPerSecond, type Sample } from './burst-rule.ts'
 import { describeRise, risenSources, type Comparison } from './failure-rule.ts'
 import { sumOutcomes, type Outcomes } from './outcomes.ts'
 import { REQUESTS, SlidingWindow, SLOT_MS, sumTallies, type Slot, type Tallies } from './tallies.ts'
@@ -7,8 +7,11 @@ export const BASELINE_MS = 300_000
 /** The quick rule sees this much of the new replicas' past, besides their totals. A failure that begins late is then not diluted. */
 export const RECENT_MS = 60_000
 
-const LONG_POLL_ADVICE =
-  'requests that waited too long count as failed, so pass --allow-long-polls or allowLongPolls if the release adds a long poll'
+/** What a host tells the caller, which judges the sum of all hosts. @internal */
+export interface Findings extends Comparison {
+  /** By source: how many seconds had a failure. Absent without failures, and up to 0.9.0. */
+  readonly failedSeconds?: Readonly<Record<string, number>> | undefined
+}
 
 /** The outcomes of a restart's new replicas, beside the baseline. It applies the rules, and `ReleaseJudge` decides when. */
 export class ReleaseEvidence {
@@ -28,7 +31,21 @@ export class ReleaseEvidence {
   }
 
   get comparison(): Comparison {
-    return { before: this.#before, after: this.#talliesOf(this.#after) }
+    const after = this.#talliesOf(this.#after)
+    const failuresOf = (tallies: Tallies): number => tallies[REQUESTS]?.failures ?? 0
+    const hasWaits = failuresOf(after) > failuresOf(this.#after.withoutWaits)
+    return { before: this.#before, after, ...(hasWaits && { hasWaits }) }
+  }
+
+  get findings(): Findings {
+    const entries = [...this.#samples]
+      .map(([source, samples]) => [source, samples.filter(({ value }) => value.failures > 0).length] as const)
+      .filter(([, seconds]) => seconds > 0)
+    return { ...this.comparison, ...(entries.length > 0 && { failedSeconds: Object.fromEntries(entries) }) }
+  }
+
+  get neededRequestsPerSecond(): number {
+    return neededPerSecond(this.#samples.get(REQUESTS) ?? [])
   }
 
   add(outcomes: Outcomes, nowMs: number): void {
@@ -73,10 +90,7 @@ export class ReleaseEvidence {
   }
 
   #describe(source: string, after: Tallies): string {
-    const rise = describeRise(source, { before: this.#before, after })
-    const failuresOf = (tallies: Tallies): number => tallies[REQUESTS]?.failures ?? 0
-    const hasWaits = failuresOf(this.comparison.after) > failuresOf(this.#after.withoutWaits)
-    return source === REQUESTS && hasWaits ? `${rise}; ${LONG_POLL_ADVICE}` : rise
+    return describeRise(source, { ...this.comparison, after })
   }
 }
 

@@ -2,10 +2,9 @@
 // are no baseline, because old replicas call new ones, and fail with them.
 // In a bake, the quick rule only raises a suspicion, which pauses the restart. The verdict needs a rise that lasts.
 
-import type { Comparison } from './failure-rule.ts'
 import { percentileOf } from './latencies.ts'
 import { sumOutcomes, type Outcomes } from './outcomes.ts'
-import { BASELINE_MS, RECENT_MS, ReleaseEvidence } from './release-evidence.ts'
+import { BASELINE_MS, RECENT_MS, ReleaseEvidence, type Findings } from './release-evidence.ts'
 import type { RestartOrder } from './release-events.ts'
 import type { Release } from './release.ts'
 import { SlidingWindow } from './tallies.ts'
@@ -25,6 +24,7 @@ interface Candidate {
   hasNews: boolean
   hasRisen: boolean
   suspectedAtMs?: number | undefined
+  samplesPerSecond?: number
   /** A fast restart ends before its replicas have had traffic, so the judge continues for a while after the commit. */
   untilMs: number
 }
@@ -45,13 +45,18 @@ export class ReleaseJudge {
       : undefined
   }
 
-  get comparison(): Comparison {
-    return this.#candidate?.evidence.comparison ?? { before: {}, after: {} }
+  get findings(): Findings {
+    return this.#candidate?.evidence.findings ?? { before: {}, after: {} }
   }
 
   /** The release that awaits a verdict. */
   get suspect(): Release | undefined {
     return this.#candidate?.suspectedAtMs === undefined ? undefined : this.#candidate.release
+  }
+
+  /** The requests that the suspect needs for its verdict. */
+  get samplesPerSecond(): number | undefined {
+    return this.suspect && this.#candidate!.samplesPerSecond
   }
 
   /** Says whether a restart or a rollback runs on any host. */
@@ -128,4 +133,5 @@ function updateSuspicion(candidate: Candidate, nowMs: number): void {
   const { evidence, suspectedAtMs = nowMs } = candidate
   if (nowMs - suspectedAtMs >= MAX_PAUSE_MS) evidence.excuse()
   candidate.suspectedAtMs = evidence.findQuickRise(nowMs) === undefined ? undefined : suspectedAtMs
+  candidate.samplesPerSecond = evidence.neededRequestsPerSecond
 }

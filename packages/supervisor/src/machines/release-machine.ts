@@ -89,7 +89,8 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
   get trust(): Trust {
     const { failure, release } = this.#current ?? {}
     const willRollBack = failure !== undefined && release !== undefined && this.#canRollBack(release)
-    return { suspect: this.#judge.suspect, rollbackTo: willRollBack ? this.good : this.#rollbackTo }
+    const { suspect, samplesPerSecond } = this.#judge
+    return { suspect, samplesPerSecond, rollbackTo: willRollBack ? this.good : this.#rollbackTo }
   }
 
   /** The baseline's 99th percentile. */
@@ -196,7 +197,7 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
     if (effects.length > 0) return effects
     const isSuspect = this.#judge.suspect !== undefined
     if (isSuspect !== (this.bake?.isSuspect === true)) {
-      this.bake = { id: this.bake!.id, ...this.#judge.comparison, ...(isSuspect && { isSuspect }) }
+      this.bake = { id: this.bake!.id, ...this.#judge.findings, ...(isSuspect && { isSuspect }) }
       return [{ type: 'suspicion', isSuspect }]
     }
     if (restart === undefined) return this.#begin(nowMs)
@@ -244,7 +245,7 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
   #reportBake(): void {
     const { id, bakeMs, release } = this.#current ?? {}
     if (bakeMs === undefined || release === undefined) return
-    this.bake = { ...this.bake, id: id!, ...this.#judge.comparison }
+    this.bake = { id: id!, ...this.#judge.findings, ...(this.bake?.isSuspect && { isSuspect: true }) }
   }
 
   /** Rolls the release of a `BootTrial` back, unless a restart is about to decide. */

@@ -122,8 +122,8 @@ export class Replacement {
       case 'trial':
         return this.#judge(phase, nowMs)
       case 'retiring': {
-        // A rollback does not wait for the drain of a replaced replica, because rejected replicas would serve meanwhile.
-        const mayOverlap = phase.surplus.isInstalled && this.#table.trust.rollbackTo !== undefined
+        // A rollback does not wait for the drain of a rejected replica, because the others would serve meanwhile.
+        const mayOverlap = phase.surplus.isInstalled && this.#table.isRejected(phase.surplus)
         return this.#table.running.has(phase.surplus.id) && !mayOverlap ? undefined : this.#finish()
       }
       case 'done':

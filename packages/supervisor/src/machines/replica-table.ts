@@ -40,6 +40,8 @@ export interface LaunchOptions {
 export interface Trust {
   /** The restart pauses until the verdict on this release. */
   readonly suspect?: Release | undefined
+  /** The requests that this verdict needs. */
+  readonly samplesPerSecond?: number | undefined
   /** All other releases are rejected. */
   readonly rollbackTo?: Release | undefined
 }

@@ -1,5 +1,5 @@
 import { deferred, type Deferred, type Endpoint } from '@conclave/core'
-import { SAMPLE_INTERVAL_MS, type Restriction } from '../machines/restriction.ts'
+import type { Restriction } from '../machines/restriction.ts'
 import { ConnectionPool } from './connection-pool.ts'
 import { FailurePenalty, PenaltyDuration } from './failure-penalty.ts'
 import type { BackendEvent } from './messages.ts'
@@ -203,8 +203,9 @@ export class Backends {
   /** The healthy replicas outside and inside the restriction. */
   #trusted: readonly Backend[] = []
   #restricted: readonly Backend[] = []
-  #needsSamples = false
-  #sampledAt = -Infinity
+  #samplesPerSecond = 0
+  /** The samples of the latest second that had any. */
+  #samples = { sinceMs: -Infinity, count: 0 }
   #turn = 0
 
   constructor(settings: BackendSettings) {
@@ -223,7 +224,7 @@ export class Backends {
     this.#healthy = replicas.map(endpoint => this.#backendAt(endpoint))
     this.#restricted = this.#healthy.filter(({ endpoint }) => restriction?.ports.includes(endpoint.port))
     this.#trusted = this.#healthy.filter(backend => !this.#restricted.includes(backend))
-    this.#needsSamples = restriction?.needsSamples === true
+    this.#samplesPerSecond = restriction?.samplesPerSecond ?? 0
     this.#standby = standby && this.#backendAt(standby)
     for (const backend of [...previous, ...this.#healthy]) backend.setRouted(this.#healthy.includes(backend))
   }
@@ -253,10 +254,8 @@ export class Backends {
   /** Returns `undefined` if all replicas are full. Only a request that counts as traffic can be a suspect's sample. */
   pick(except: readonly Backend[], maySample: boolean = false): Backend | undefined {
     const now = this.#settings.now()
-    const isSampleDue = maySample && this.#needsSamples && now - this.#sampledAt >= SAMPLE_INTERVAL_MS
     this.#turn++
-    const sample = isSampleDue ? this.#leastLoaded(this.#restricted, except, now) : undefined
-    if (sample !== undefined) this.#sampledAt = now
+    const sample = maySample && this.#samplesPerSecond > 0 ? this.#pickSample(except, now) : undefined
     const best =
       sample ??
       this.#leastLoaded(this.#trusted, except, now) ??
@@ -264,6 +263,14 @@ export class Backends {
     for (const backend of this.#healthy) backend.penalty.onPick(backend === best)
     if (best !== undefined || except.length === 0) return best
     return this.#standby !== undefined && !except.includes(this.#standby) ? this.#standby : undefined
+  }
+
+  #pickSample(except: readonly Backend[], now: number): Backend | undefined {
+    if (now - this.#samples.sinceMs >= 1_000) this.#samples = { sinceMs: now, count: 0 }
+    if (this.#samples.count >= this.#samplesPerSecond) return undefined
+    const sample = this.#leastLoaded(this.#restricted, except, now)
+    if (sample !== undefined) this.#samples.count++
+    return sample
   }
 
   /**

@@ -31,6 +31,7 @@ test('bake - a host that decides alone commits only after the time', () => {
   script.wait(1)
   expect(script.take()).toEqual(['answer r', 'remember v2', 'settled r'])
   expect(script.views.bake).toEqual({
+    failedSeconds: { requests: 1 },
     id: 'r',
     before: { requests: { count: 500, failures: 0 } },
     after: { requests: { count: 100, failures: 1 } },
@@ -167,7 +168,7 @@ test('bake - a burst pauses the rollout and restricts the suspects, until the pa
   expect([script.take(), script.routes, script.restriction]).toEqual([
     [],
     [3, 2],
-    { ports: [3], needsSamples: true },
+    { ports: [3], samplesPerSecond: 10 },
   ])
   script.wait(1_000)
   script.end(2)
@@ -184,7 +185,7 @@ test('bake - a rejected replica gets no further samples', () => {
   script.answerFor(9, 3, 1, 1)
   expect([script.take()[0], script.restriction]).toEqual([
     expect.stringContaining('has stopped'),
-    { ports: [3], needsSamples: false },
+    { ports: [3], samplesPerSecond: 0 },
   ])
 })
 

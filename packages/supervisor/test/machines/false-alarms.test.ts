@@ -26,13 +26,14 @@ function secondOfRejection(
   perSecond: number,
   before: Pattern,
   after: Pattern,
+  hasOldReplicas: boolean,
 ): number | undefined {
   const random = seededRandom(seed)
   const release = releaseAt('v2')
   const judge = new ReleaseJudge()
-  const count = Math.ceil(perSecond)
   let burstLeft = 0
   const serve = (second: number, { share = 0, everyS = Infinity, burstS = 1, isDown }: Pattern): void => {
+    const count = Math.min(Math.ceil(perSecond), (hasOldReplicas && judge.samplesPerSecond) || Infinity)
     if (burstLeft <= 0 && random.float() < 1 / everyS) burstLeft = burstS
     let failures = burstLeft-- > 0 || isDown?.(second) ? count : 0
     if (failures === 0 && share > 0)
@@ -50,29 +51,34 @@ function secondOfRejection(
   return undefined
 }
 
-function measure(name: string, perSecond: number, before: Pattern, after: Pattern) {
+/** With `hasOldReplicas`, a suspect gets only its samples. */
+function measure(name: string, perSecond: number, before: Pattern, after: Pattern, hasOldReplicas = false) {
   const seconds = Array.from(
     { length: RUNS },
-    (_, seed) => secondOfRejection(seed + 1, perSecond, before, after) ?? [],
+    (_, seed) => secondOfRejection(seed + 1, perSecond, before, after, hasOldReplicas) ?? [],
   )
     .flat()
     .sort((a, b) => a - b)
   const [share, medianS] = [seconds.length / RUNS, seconds[seconds.length >> 1]]
   const times = medianS === undefined ? '' : `, median ${medianS} s, at most ${seconds.at(-1)} s`
-  process.stdout.write(`${name} at ${perSecond}/s: ${(100 * share).toFixed(1)} % rejected${times}\n`)
+  process.stdout.write(
+    `${name} at ${perSecond}/s${hasOldReplicas ? ' beside old replicas' : ''}: ${(100 * share).toFixed(1)} % rejected${times}\n`,
+  )
   return { share, medianS }
 }
 
 test.each<[string, Pattern, number[], number]>([
   ['1 % fail evenly', { share: 0.01 }, [1, 10, 100], 0],
-  ['5 % fail evenly', { share: 0.05 }, [1, 10, 100], 0.01],
+  ['5 % fail evenly', { share: 0.05 }, [1, 10, 100], 0.003],
   ['30 % fail evenly', { share: 0.3 }, [1, 10, 100], 0.01],
   ['one bad second in ten', { everyS: 10 }, [10, 200], 0.02],
+  ['5 % fail evenly, and one bad second per minute', { share: 0.05, everyS: 60 }, [10, 200], 0.02],
   ['one bad second per minute', { everyS: 60 }, [10, 200], 0.01],
   ['three bad seconds every two minutes', { everyS: 120, burstS: 3 }, [10, 200], 0.02],
 ])('false alarms - are rare for a good release: %s', (name, pattern, rates, limit) => {
   for (const perSecond of rates)
-    expect(measure(name, perSecond, pattern, pattern).share).toBeLessThanOrEqual(limit)
+    for (const hasOldReplicas of [false, true])
+      expect(measure(name, perSecond, pattern, pattern, hasOldReplicas).share).toBeLessThanOrEqual(limit)
 })
 
 test.each<[string, Pattern, Pattern, number[], number]>([
@@ -92,11 +98,12 @@ test.each<[string, Pattern, Pattern, number[], number]>([
     45,
   ],
 ])('detection - rejects every bad release: %s', (name, before, after, rates, limitS) => {
-  for (const perSecond of rates) {
-    const { share, medianS } = measure(name, perSecond, before, after)
-    expect(share).toBe(1)
-    expect(medianS).toBeLessThanOrEqual(limitS)
-  }
+  for (const perSecond of rates)
+    for (const hasOldReplicas of [false, true]) {
+      const { share, medianS } = measure(name, perSecond, before, after, hasOldReplicas)
+      expect(share).toBe(1)
+      expect(medianS).toBeLessThanOrEqual(limitS)
+    }
 })
 
 test('detection - nearly always finds a quarter of failures at one request per second', () => {

@@ -204,6 +204,20 @@ test('release - a retry of a rollback never stops a replica first', () => {
   expect([script.take(), script.states]).toEqual([[], ['2 ready']])
 })
 
+test('release - after a rollback, a repair still awaits the previous drain', () => {
+  const script = Script.with(1, { rollback: true, maxMemoryBytes: 100 * 2 ** 20 })
+  script.disk = releaseAt('v2')
+  script.restart()
+  script.end(2, 1)
+  script.measure({ 1: 200 })
+  script.bringUp(3)
+  script.measure({ 3: 50 })
+  script.measure({ 3: 200 })
+  expect(script.states).toEqual(['1 draining', '3 ready'])
+  script.end(1)
+  expect(script.states).toEqual(['3 ready', '4 starting'])
+})
+
 test('release - a new restart cancels the retries of a rollback', () => {
   const script = failedRollback()
   script.wait(2_000)
@@ -235,7 +249,7 @@ test.each([
     }
     script.step({ type: 'outcome', id: 'r', isCommitted: false })
     script.bringUp(5)
-    expect([script.states, script.restriction]).toEqual([states, { ports: [4], needsSamples: false }])
+    expect([script.states, script.restriction]).toEqual([states, { ports: [4], samplesPerSecond: 0 }])
     script.end(3)
     script.bringUp(6)
     expect([script.routes, script.views.rollout?.phase]).toEqual([[5, 6], 'rollingBack'])

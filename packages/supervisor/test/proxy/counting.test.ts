@@ -172,24 +172,26 @@ test.each([
 test('restriction - a restricted replica gets requests only while the others are full', async () => {
   const rig = await holding(2, { maxPendingRequests: 1 })
   const endpoints = rig.ports.map(port => ({ host, port }))
-  rig.backends.route(endpoints, undefined, { ports: [rig.ports[1]!], needsSamples: false })
+  rig.backends.route(endpoints, undefined, { ports: [rig.ports[1]!], samplesPerSecond: 0 })
   expect([await rig.now(), await rig.now(), await rig.now()]).toEqual(['0', '0', '0'])
   rig.open(GET)
   await eventually(() => rig.held[0]!.length === 1)
   expect(await rig.now()).toBe('1')
 })
 
-test('restriction - suspects get one counted request per second', () => {
+test('restriction - suspects get only their samples, which are counted requests', () => {
   let nowMs = 0
   const backends = new Backends({ maxPending: 9, onEvent: () => {}, now: () => nowMs })
   backends.route(
     [0, 1].map(port => ({ host, port })),
     undefined,
-    { ports: [1], needsSamples: true },
+    { ports: [1], samplesPerSecond: 2 },
   )
   const pick = (atMs: number, isCounted = true): number => {
     nowMs = atMs
     return backends.pick([], isCounted)!.endpoint.port
   }
-  expect([pick(0, false), pick(0), pick(0), pick(999), pick(1_000), pick(1_001)]).toEqual([0, 1, 0, 0, 1, 0])
+  expect([pick(0, false), ...[0, 0, 0, 999, 1_000, 1_001, 1_002].map(atMs => pick(atMs))]).toEqual([
+    0, 1, 1, 0, 0, 1, 1, 0,
+  ])
 })

@@ -58,8 +58,13 @@ function isTraffic(value: unknown): value is HostTraffic {
 }
 
 function isBake(value: unknown): value is BakeReport {
-  const { id, before, after } = isRecord(value) ? value : {}
-  return typeof id === 'string' && hasOnly(before, isTally) && hasOnly(after, isTally)
+  const { id, before, after, failedSeconds = {} } = isRecord(value) ? value : {}
+  return (
+    typeof id === 'string' &&
+    hasOnly(before, isTally) &&
+    hasOnly(after, isTally) &&
+    hasOnly(failedSeconds, isCount)
+  )
 }
 
 function isRequestTally(value: unknown): boolean {

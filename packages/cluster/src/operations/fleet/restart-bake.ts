@@ -10,6 +10,7 @@ import {
   sumTallies,
   type BakeReport,
   type Comparison,
+  type Tally,
 } from '@conclave/supervisor'
 import type { ListedAgent } from './shares.ts'
 
@@ -22,6 +23,8 @@ export interface BakeProgress {
 }
 
 export const BAKE_PROGRESS_INTERVAL_MS = 10_000
+/** A burst of three seconds can touch four of a host's samples. */
+const MAX_BURST_SECONDS = 4
 
 function bakesOf(agents: readonly ListedAgent[], restartId: string): readonly BakeReport[] {
   return agents.flatMap(({ reports }) => (reports?.bake?.id === restartId ? reports.bake : []))
@@ -32,6 +35,7 @@ export function comparisonOf(agents: readonly ListedAgent[], restartId: string):
   return {
     before: sumTallies(bakes.map(({ before }) => before)),
     after: sumTallies(bakes.map(({ after }) => after)),
+    hasWaits: bakes.some(({ hasWaits }) => hasWaits === true),
   }
 }
 
@@ -43,10 +47,20 @@ export function hasSuspect(agents: readonly ListedAgent[], restartId: string): b
 /** Describes a rise that only the sum of all hosts shows. A host with many failures has judged them itself, and has found a burst. */
 export function findSharedRise(agents: readonly ListedAgent[], restartId: string): string | undefined {
   const comparison = comparisonOf(agents, restartId)
-  const source = risenSources(comparison).find(each =>
-    bakesOf(agents, restartId).every(({ after }) => (after[each]?.failures ?? 0) < MIN_OUTCOMES),
+  const bakes = bakesOf(agents, restartId)
+  const source = risenSources(comparison).find(
+    each =>
+      bakes.every(({ after }) => (after[each]?.failures ?? 0) < MIN_OUTCOMES) &&
+      !isSharedBurst(each, bakes, comparison.after[each]!),
   )
   return source && describeRise(source, comparison)
+}
+
+/** A load balancer spreads a burst over the hosts, so that each host has few failures, in few seconds. */
+function isSharedBurst(source: string, bakes: readonly BakeReport[], { count, failures }: Tally): boolean {
+  const secondsOf = ({ failedSeconds, after }: BakeReport): number =>
+    failedSeconds?.[source] ?? after[source]?.failures ?? 0
+  return failures < count / 2 && bakes.every(bake => secondsOf(bake) <= MAX_BURST_SECONDS)
 }
 
 /** Returns the warning for a release that was committed without enough traffic, or despite its failures. */

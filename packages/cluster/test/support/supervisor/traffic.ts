@@ -70,7 +70,7 @@ export class Traffic {
     const { random, nowMs } = this.#world
     const answers: { process: SimulatedProcess; hasFailed: boolean }[] = []
     for (let index = 0; index < REQUESTS_PER_INTERVAL; index++) {
-      const process = this.#pick(host, index === 0)
+      const process = this.#pick(host, index)
       const latencyMs = process && this.#latencyOf(process)
       if (process === undefined) this.#count(choose(random, host.routed), { shed: 1 })
       else if (latencyMs === FAST_MS)
@@ -90,9 +90,9 @@ export class Traffic {
   }
 
   /** The rules of `Backends.pick`, but at random instead of by load. */
-  #pick({ routed, restriction }: Host, isFirst: boolean): SimulatedProcess | undefined {
+  #pick({ routed, restriction }: Host, index: number): SimulatedProcess | undefined {
     const free = routed.filter(process => this.pendingAt(process) < this.maxPending)
-    const wantsRestricted = isFirst && restriction?.needsSamples === true
+    const wantsRestricted = index < (restriction?.samplesPerSecond ?? 0)
     const preferred = free.filter(
       ({ replica }) => (restriction?.ports.includes(replica.id) === true) === wantsRestricted,
     )
