@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { ownIdentity } from '@conclave/core'
 import { EmbeddedServerProcess, eventually, freePort, testCertificates, TestProcess } from '@conclave/testing'
 import { describe, expect, test } from 'vitest'
@@ -134,6 +134,17 @@ describe('conclave server - start, stop, status', () => {
     )
     process.kill(pid, 'SIGCONT')
     expect(await statusOf('-d', 'data')).toMatchObject({ state: 'running' })
+  })
+
+  test('a server that dies while status waits for it - status says that none runs', async () => {
+    await server('start', '-d', 'data', '-p', '0')
+    const { pid, port } = addressOf('data')
+    process.kill(pid, 'SIGSTOP')
+    const status = server('status', '-d', 'data')
+    const established = `:${port.toString(16).toUpperCase().padStart(4, '0')} 01 `
+    await eventually(() => readFileSync('/proc/net/tcp', 'utf8').includes(established))
+    process.kill(pid, 'SIGKILL')
+    expectFailure(await status, 1, /no server runs on/)
   })
 
   test('foreground - stop ends it, whatever started it', async () => {

@@ -40,7 +40,8 @@ interface Figures {
  */
 export async function serverStatus(folder: string, config: string | undefined): Promise<ServerStatus> {
   // Root manages the servers of other users, and reading the status reveals no secret.
-  const found = await (process.getuid?.() === 0 ? findServer(folder) : findOwnServer(folder))
+  const find = process.getuid?.() === 0 ? findServer : findOwnServer
+  const found = await find(folder)
   if (found === undefined) return { state: 'stopped', dataDir: folder }
   checkReachable(folder, found)
   const { identity, address } = found
@@ -49,6 +50,9 @@ export async function serverStatus(folder: string, config: string | undefined): 
   const { host, port, startedAt } = address
   const settings = savedSettings(folder, address)
   const figures = await figuresOf(await howToAsk(address, config ?? settings?.config))
+  // The server may have died meanwhile. A killed process also keeps its lock until its last thread has ended.
+  if (figures === undefined && (await find(folder)) === undefined)
+    return { state: 'stopped', dataDir: folder }
   return {
     state: figures === undefined ? 'notAnswering' : 'running',
     dataDir: folder,
