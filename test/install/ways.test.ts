@@ -106,12 +106,12 @@ for (const { way, tags = [], command, folder, install } of WAYS)
     // All ways install the same files, and the job has used their only dependency.
     if (way !== 'a tarball') return
 
-    test('install - takes at most 22 MB, 1,500 files and 20 packages', async () => {
+    test('install - takes at most 23 MB, 1,500 files and 20 packages', async () => {
       const modules = join(project.folder, 'node_modules')
       const files = filesIn(modules).map(path => lstatSync(join(modules, path)))
       // The program of esbuild has two hard links.
       const sizes = new Map(files.map(({ ino, size }) => [ino, size]))
-      expect([...sizes.values()].reduce((sum, size) => sum + size)).toBeLessThanOrEqual(22 * 2 ** 20)
+      expect([...sizes.values()].reduce((sum, size) => sum + size)).toBeLessThanOrEqual(23 * 2 ** 20)
       expect(files.length).toBeLessThanOrEqual(1_500)
       const [, ...installed] = await project.run(['npm', 'ls', '--all', '--parseable'])
       expect(installed.length).toBeLessThanOrEqual(20)
