@@ -52,3 +52,19 @@ test('model of the guides - a task that began just before a takeover uses no tur
 
 test('model of the guides - a duplicate from the inbox may refer to a task that is gone', () =>
   checkModel(['removals', 'no leader', 1], 548_543, 1))
+
+test('model of the guides - an overdue scrub waits for a longer retention in the inbox', () => {
+  const program = { stages: [], failures: 0, isFatal: false }
+  const add = { type: 'add', queue: 'q', tasks: [{ name: 'work', options: {}, program }] } as const
+  return play(
+    [
+      add,
+      add,
+      { type: 'removeTask', target: 0 },
+      { type: 'work', target: 0 },
+      { type: 'configure', queue: 'q', changes: { retentionMs: 9_000_000 } },
+      { type: 'wait' },
+    ],
+    'no leader',
+  )
+})

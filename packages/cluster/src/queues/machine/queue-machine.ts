@@ -454,8 +454,10 @@ export class QueueMachine {
   get #foldAtMs(): number {
     const { log, tasks, ledger, load } = this.#state
     if (this.#folding !== undefined) return Infinity
-    if (this.#isFoldWanted || ledger.scrub.belowPage !== undefined) return 0
-    if (load.excessBytes > 0 || load.isFoldFull) return 0
+    if (this.#isFoldWanted || load.excessBytes > 0 || load.isFoldFull) return 0
+    // Fold only for room until the inbox is read. It may have a longer retention for outcomes that a fold would drop.
+    if (load.isReadingInbox && !load.isFoldBehind) return this.shelving.foldAtMs
+    if (ledger.scrub.belowPage !== undefined) return 0
     const { commits, bytes } = this.#limits
     const maxBytes = Math.min(Math.max(bytes, LOG_PER_MANIFEST * this.#manifestBytes), 8 * bytes)
     // With a backlog, a fold must copy most of the log into pages. So each byte counts fully.
