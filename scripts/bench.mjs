@@ -8,7 +8,7 @@ import { root } from './workspaces.mjs'
 
 /** The program of each benchmark, below `bench/dist`. */
 const PROGRAMS = {
-  calls: 'cluster/calls',
+  calls: 'queues/calls',
   chart: 'chart/main',
   client: 'client/main',
   cluster: 'cluster/main',
@@ -31,6 +31,7 @@ const PROGRAMS = {
   topics: 'topics/main',
 }
 const WITH_APACHE_ZOOKEEPER = [
+  'calls',
   'cluster',
   'failover',
   'hub',

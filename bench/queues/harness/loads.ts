@@ -41,13 +41,14 @@ export class Loads {
   }
 
   /** Each producer adds a task and awaits its result, at least once. Returns the milliseconds of every task. */
-  async addAndAwait(task: string, producers: number, seconds: number): Promise<number[]> {
+  async addAndAwait(task: string, producers: number, seconds: number, paddingChars?: number): Promise<number[]> {
+    const url = paddingChars === undefined ? undefined : 'x'.repeat(paddingChars)
     const endMs = performance.now() + seconds * 1_000
     const latencies: number[] = []
     const produce = async (): Promise<void> => {
       let startMs = performance.now()
       do {
-        const event = this.#nextEvent()
+        const event = this.#nextEvent(url)
         const result = await this.#client.run(task, event)
         if (result !== event.id) throw new Error(`${task} returned ${String(result)} instead of ${event.id}`)
         const nowMs = performance.now()

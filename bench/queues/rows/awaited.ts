@@ -12,6 +12,8 @@ export interface AwaitedLoad {
   /** The producers of all processes together. */
   readonly producers: number
   readonly processes: number
+  /** The length of each input's URL. Default: about 50. */
+  readonly paddingChars?: number
 }
 
 /** Each producer adds one task, awaits its result, and adds the next. */
@@ -42,10 +44,10 @@ export async function measureColdStart(systems: readonly System[], settings: Set
 
 async function addAndAwait(
   stage: Stage,
-  { task, producers, processes }: AwaitedLoad,
+  { task, producers, processes, paddingChars }: AwaitedLoad,
   seconds: number,
 ): Promise<Turn> {
-  const calls = stage.producers.map(each => each.call('addAndAwait', task, producers / processes, seconds))
+  const calls = stage.producers.map(each => each.call('addAndAwait', task, producers / processes, seconds, paddingChars))
   const latencies = Float64Array.from((await Promise.all(calls)).flat()).sort()
   return { tasks: latencies.length, details: [latencies[Math.floor(latencies.length * 0.99)]!] }
 }

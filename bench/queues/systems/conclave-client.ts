@@ -3,7 +3,8 @@ import { importFrom, THIS_BUILD } from '../../cluster/builds.ts'
 import { SLOTS, type ConclaveClient } from '../harness/system.ts'
 import { deliver, timed } from '../tasks.ts'
 
-const build = new URL(import.meta.url).searchParams.get('build') ?? THIS_BUILD
+const { searchParams } = new URL(import.meta.url)
+const build = searchParams.get('build') ?? THIS_BUILD
 const { connectCluster } = await importFrom(build, 'cluster')
 
 /** A hub chooses its cluster itself. */
@@ -21,7 +22,9 @@ export async function connect(address: string): Promise<ConclaveClient> {
   const queue = cluster.queue('bench')
   return {
     add: (task, input, names) => queue.add(task, input, names),
-    run: async (task, input) => (await queue.add(task, input)).result(),
+    run: searchParams.has('called')
+      ? (task, input) => cluster.call(task, input)
+      : async (task, input) => (await queue.add(task, input)).result(),
     runWithKey: async (task, input, orderKey) => (await queue.add(task, input, { orderKey })).result(),
     addMany: tasks => queue.addMany(tasks),
     drained: () => queue.drained(),

@@ -13,14 +13,26 @@ import { clientOf, RELEASES, startServerOf } from './conclave.ts'
 
 type Servers = AsyncDisposable & { readonly connectString: string }
 
-export const handlers: System = {
-  name: 'Conclave, handlers',
-  kind: 'reference',
-  install() {},
-  async start(execArgv) {
-    const server = await EmbeddedServerProcess.start()
-    return deploy(server, [server.pid], execArgv)
-  },
+interface Usage {
+  readonly workers: number
+  /** Whether `Client.run` uses `cluster.call`. */
+  readonly isCalled: boolean
+}
+
+const QUEUED: Usage = { workers: WORKERS, isCalled: false }
+
+export const handlers: System = handlersOnServer()
+
+export function handlersOnServer(usage: Usage = QUEUED): System {
+  return {
+    name: nameOf(undefined, 'handlers', usage),
+    kind: 'reference',
+    install() {},
+    async start(execArgv) {
+      const server = await EmbeddedServerProcess.start()
+      return deploy(server, [server.pid], execArgv, THIS_BUILD, usage)
+    },
+  }
 }
 
 export const handlersOfRelease: System = {
@@ -37,9 +49,9 @@ export const handlersOfRelease: System = {
 export const handlersOnThreeHubs: System = threeHubsOf()
 
 /** `source` is the version of a release, or the folder of a built checkout. Default: this build. */
-export function threeHubsOf(source?: string): System {
+export function threeHubsOf(source?: string, usage: Usage = QUEUED): System {
   return {
-    name: source === undefined ? 'Conclave, three hubs' : `Conclave ${source}, three hubs`,
+    name: nameOf(source, 'three hubs', usage),
     kind: 'reference',
     install: needZooKeeper,
     async start(execArgv) {
@@ -55,31 +67,23 @@ export function threeHubsOf(source?: string): System {
         await hubs[Symbol.asyncDispose]()
       }
       const pids = hubs.processes.map(({ pid }) => pid)
-      return deploy({ connectString: hubs.url, [Symbol.asyncDispose]: stop }, pids, execArgv, build)
+      return deploy({ connectString: hubs.url, [Symbol.asyncDispose]: stop }, pids, execArgv, build, usage)
     },
   }
 }
 
-export const handlersOnHub: System = {
-  name: 'Conclave, hub',
-  kind: 'reference',
-  install() {},
-  async start(execArgv) {
-    const hub = await startHubProcess(execArgv)
-    return deploy(hub, [hub.pid], execArgv)
-  },
-}
+export const handlersOnHub: System = hubOf()
 
-/** `source` is the version of a release, or the folder of a built checkout. */
-export function hubOf(source: string): System {
+/** Like `threeHubsOf`. */
+export function hubOf(source?: string, usage: Usage = QUEUED): System {
   return {
-    name: `Conclave ${source}, hub`,
+    name: nameOf(source, 'hub', usage),
     kind: 'reference',
     install() {},
     async start(execArgv) {
-      const build = await findBuild(source)
+      const build = source === undefined ? THIS_BUILD : await findBuild(source)
       const hub = await startHubProcess(execArgv, build)
-      return deploy(hub, [hub.pid], execArgv, build)
+      return deploy(hub, [hub.pid], execArgv, build, usage)
     },
   }
 }
@@ -98,6 +102,10 @@ export const handlersOnEnsemble: System = {
   },
 }
 
+function nameOf(source: string | undefined, setup: string, { isCalled }: Usage): string {
+  return `Conclave${source === undefined ? '' : ` ${source}`}, ${setup}${isCalled ? ', calls' : ''}`
+}
+
 function needZooKeeper(): void {
   if (findZooKeeper() === undefined) throw new Error('Apache ZooKeeper is not installed')
 }
@@ -107,12 +115,14 @@ async function deploy(
   pids: readonly number[],
   execArgv: readonly string[],
   build: Build = THIS_BUILD,
+  usage: Usage = QUEUED,
 ): Promise<Deployment> {
   const client = clientOf(build)
+  if (usage.isCalled) client.searchParams.set('called', '')
   const program = fileURLToPath(new URL('./peer-worker.js', import.meta.url))
   const copies: TestProcess[] = []
   // One after the other, so that the first copy leads.
-  for (let i = 0; i < WORKERS; i++) {
+  for (let i = 0; i < usage.workers; i++) {
     copies.push(new TestProcess(process.execPath, [...execArgv, program, client.href, servers.connectString]))
     await copies[i]!.line(line => line === 'ready' || undefined)
   }
