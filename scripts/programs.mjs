@@ -51,7 +51,7 @@ export const PROGRAMS = {
     conda: ['kubernetes-helm', 'kubernetes-client', 'kubernetes-server', 'etcd'],
     isForTests: true,
   },
-  nats: { conda: ['nats-server'] },
+  nats: { debian: ['nats-server'] },
   nftables: { debian: ['nftables'], isForTests: true },
   'node-22': { conda: ['nodejs=22'], isForTests: true },
   'node-24': { conda: ['nodejs=24'], isForTests: true },

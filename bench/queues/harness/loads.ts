@@ -41,7 +41,12 @@ export class Loads {
   }
 
   /** Each producer adds a task and awaits its result, at least once. Returns the milliseconds of every task. */
-  async addAndAwait(task: string, producers: number, seconds: number, paddingChars?: number): Promise<number[]> {
+  async addAndAwait(
+    task: string,
+    producers: number,
+    seconds: number,
+    paddingChars?: number,
+  ): Promise<number[]> {
     const url = paddingChars === undefined ? undefined : 'x'.repeat(paddingChars)
     const endMs = performance.now() + seconds * 1_000
     const latencies: number[] = []

@@ -47,7 +47,9 @@ async function addAndAwait(
   { task, producers, processes, paddingChars }: AwaitedLoad,
   seconds: number,
 ): Promise<Turn> {
-  const calls = stage.producers.map(each => each.call('addAndAwait', task, producers / processes, seconds, paddingChars))
+  const calls = stage.producers.map(each =>
+    each.call('addAndAwait', task, producers / processes, seconds, paddingChars),
+  )
   const latencies = Float64Array.from((await Promise.all(calls)).flat()).sort()
   return { tasks: latencies.length, details: [latencies[Math.floor(latencies.length * 0.99)]!] }
 }

@@ -32,7 +32,12 @@ export function nats({ hasTls }: { readonly hasTls: boolean }): System {
         await folder.remove()
       }
       const options = { ca: hasTls ? authority.cert : undefined }
-      return deployPeer({ port, pid: program.pid, [Symbol.asyncDispose]: stop }, 'queues/peers/nats.mjs', options, 1)
+      return deployPeer(
+        { port, pid: program.pid, [Symbol.asyncDispose]: stop },
+        'queues/peers/nats.mjs',
+        options,
+        1,
+      )
     },
   }
 }
