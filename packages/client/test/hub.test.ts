@@ -105,6 +105,28 @@ test('tunnel - a heartbeat leaves with the next frame, or else alone', { tags: [
   await eventually(() => heard === 'abc')
 })
 
+test('tunnel - frames that may wait share a write, and keep their order', async () => {
+  const heard: string[] = []
+  using pair = await tunnels((service, stream) =>
+    stream.start({
+      onData: bytes => heard.push(String(bytes)),
+      onClose: () => heard.push(`end of ${service}`),
+    }),
+  )
+  const [first, second] = [pair.open('first'), pair.open('second')]
+  await eventually(() => pair.app.queuedBytes === 0)
+
+  first.writeSoon(Buffer.from('a'))
+  second.writeSoon(Buffer.from('b'))
+  expect(pair.app.queuedBytes).toBe(20)
+  await eventually(() => heard.length === 2)
+  first.destroyLazily()
+  await Promise.resolve()
+  expect(pair.app.queuedBytes).toBe(9)
+  await eventually(() => heard.length === 3)
+  expect(heard).toEqual(['a', 'b', 'end of first'])
+})
+
 test(
   'tunnel - a small message waits behind at most one window of a large value',
   { tags: ['ci'] },

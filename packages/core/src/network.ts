@@ -101,6 +101,10 @@ export interface Connection {
   write(bytes: Uint8Array): boolean
   /** Like `write`, but the bytes may wait a few seconds for the next write. For heartbeats. @internal */
   writeLazily?(bytes: Uint8Array): void
+  /** Like `write`, but the bytes may wait for a microtask, to share a system call. @internal */
+  writeSoon?(bytes: Uint8Array): boolean
+  /** Like `destroy`, but the other side may learn of it only in the next turn of the event loop. @internal */
+  destroyLazily?(): void
   /**
    * Number of written bytes that are still in memory. If this is 0 right after a `write`, the system has
    * copied all of them, and their buffer can be reused. `undefined` if this is not known.

@@ -4,10 +4,13 @@ export interface Random {
   bytes(length: number): Uint8Array
   /** Returns a number that is uniform in [0, 1). */
   float(): number
+  /** A faster source of what the function `uuid` returns. @internal */
+  uuid?(): string
 }
 
 /** Returns a random (version 4) UUID of RFC 9562 in lower case. @internal */
 export function uuid(random: Random): string {
+  if (random.uuid !== undefined) return random.uuid()
   const bytes = random.bytes(16)
   bytes[6] = (bytes[6]! & 0x0f) | 0x40
   bytes[8] = (bytes[8]! & 0x3f) | 0x80

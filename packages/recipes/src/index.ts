@@ -70,4 +70,12 @@ export { unblockTtlLocks } from './ttl-locks/unblock-locks.ts'
 export { untilAnswered } from './until-answered.ts'
 export type { VersionedData } from './versioned-znode.ts'
 export { onFallenTokens } from './token-history.ts'
-export { limited, limitedCall, limitsOf, orGivenUp, withSignal, type WaitOptions } from './wait.ts'
+export {
+  limited,
+  limitedByListener,
+  limitedCall,
+  limitsOf,
+  orGivenUp,
+  withSignal,
+  type WaitOptions,
+} from './wait.ts'

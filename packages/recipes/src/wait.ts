@@ -49,7 +49,7 @@ export function signalOf(onGiveUp: OnGiveUp): AbortSignal {
   return controller.signal
 }
 
-/** Like `limited`, but without an `AbortSignal`, which costs more than the rest of a batched call. */
+/** Like `limited`, but without an `AbortSignal`, which costs more than the rest of a batched call. @internal */
 export async function limitedByListener<T>(
   clock: Clock,
   what: string,

@@ -8,6 +8,7 @@ import {
   orAborted,
   realClock,
   sleep,
+  YoungMap,
   type Connection,
   type Endpoint,
   type Network,
@@ -57,7 +58,7 @@ export class HubDialer implements Network {
   readonly #address: HubAddress
   readonly #tls: PinnedTls
   /** The service of each stream that waits for a tunnel. */
-  readonly #waiting = new Map<TunnelStream, string>()
+  readonly #waiting = new YoungMap<TunnelStream, string>()
   /** Whether each attempt in flight has a TCP connection. */
   readonly #attempts = new Map<AbortController, boolean>()
   #streams = 0
@@ -98,7 +99,7 @@ export class HubDialer implements Network {
     })
     this.#streams++
     this.#waiting.set(stream, service)
-    queueMicrotask(() => this.#serveWaiting())
+    void Promise.resolve().then(() => this.#serveWaiting())
     return stream
   }
 
@@ -126,8 +127,11 @@ export class HubDialer implements Network {
     // A `lease` stream goes first, because it tells a crowded hub that the seat can wait.
     const waiting = [...this.#waiting].sort(([, a], [, b]) => Number(b === 'lease') - Number(a === 'lease'))
     tunnel.inOneWrite(() => {
-      for (const [stream, service] of waiting)
-        if (this.#tunnel === tunnel && this.#waiting.delete(stream)) tunnel.open(service, stream)
+      for (const [stream, service] of waiting) {
+        if (this.#tunnel !== tunnel || !this.#waiting.has(stream)) continue
+        this.#waiting.delete(stream)
+        tunnel.open(service, stream)
+      }
     })
   }
 

@@ -5,13 +5,17 @@ import type { HubRefusal } from './handshake.ts'
 /** A stream may have this many unread bytes in flight. So a large value delays other streams only by that much. */
 export const WINDOW_BYTES = 256 * 1024
 export const CHUNK_BYTES = 64 * 1024
+const RESOLVED = Promise.resolve()
+
+/** The latest time for a frame to leave. An earlier write takes it along. `lazily` allows some seconds. */
+export type Urgency = 'now' | 'microtask' | 'turn' | 'lazily'
 
 /** What a stream needs from its tunnel. */
 export interface StreamCarrier {
   readonly localAddress: string | undefined
-  sendData(bytes: Uint8Array, isLazy: boolean): void
+  sendData(bytes: Uint8Array, urgency: Urgency): void
   sendCredit(bytes: number): void
-  sendClose(refusal: HubRefusal | undefined): void
+  sendClose(refusal: HubRefusal | undefined, urgency: Urgency): void
 }
 
 /** One of the byte streams of a tunnel. It has back-pressure of its own. @internal */
@@ -54,15 +58,19 @@ export class TunnelStream implements Connection {
 
   start(handler: ConnectionHandler): void {
     this.#handler = handler
-    queueMicrotask(() => this.#deliver())
+    this.#deliverSoon()
   }
 
   write(bytes: Uint8Array): boolean {
-    return this.#write(bytes, false)
+    return this.#write(bytes, 'now')
+  }
+
+  writeSoon(bytes: Uint8Array): boolean {
+    return this.#write(bytes, 'microtask')
   }
 
   writeLazily(bytes: Uint8Array): void {
-    this.#write(bytes, true)
+    this.#write(bytes, 'lazily')
   }
 
   pause(): void {
@@ -71,7 +79,7 @@ export class TunnelStream implements Connection {
 
   /** Ends a pause. */
   resume(): void {
-    if (this.#isPaused) queueMicrotask(() => this.#deliver())
+    if (this.#isPaused) this.#deliverSoon()
     this.#isPaused = false
   }
 
@@ -82,7 +90,12 @@ export class TunnelStream implements Connection {
 
   /** The other side gets the refusal as the error of its stream. */
   destroy(refusal?: HubRefusal): void {
-    if (this.#closed === undefined) this.#carrier?.sendClose(refusal)
+    if (this.#closed === undefined) this.#carrier?.sendClose(refusal, 'now')
+    this.abort(undefined)
+  }
+
+  destroyLazily(): void {
+    if (this.#closed === undefined) this.#carrier?.sendClose(undefined, 'turn')
     this.abort(undefined)
   }
 
@@ -112,9 +125,10 @@ export class TunnelStream implements Connection {
 
   /** For the tunnel. The handler still gets what has arrived. */
   onClose(error: Error | undefined): void {
-    queueMicrotask(() => this.#deliver())
-    if (this.#closed !== undefined) return
-    this.#closed = { error }
+    const wasOpen = this.#closed === undefined
+    this.#closed ??= { error }
+    if (this.#handler !== undefined) this.#deliverSoon()
+    if (!wasOpen) return
     this.#unsent = []
     this.#onGone?.()
   }
@@ -125,15 +139,15 @@ export class TunnelStream implements Connection {
     this.onClose(error)
   }
 
-  #write(bytes: Uint8Array, isLazy: boolean): boolean {
+  #write(bytes: Uint8Array, urgency: Urgency): boolean {
     if (this.#closed !== undefined || this.#isEnding) return true
     this.#unsent.push(bytes)
     this.queuedBytes += bytes.length
-    return this.#send(isLazy)
+    return this.#send(urgency)
   }
 
   /** Returns whether everything is sent. */
-  #send(isLazy = false): boolean {
+  #send(urgency: Urgency = 'now'): boolean {
     while (this.#credit > 0 && this.#unsent.length > 0) {
       const first = this.#unsent[0]!
       const size = Math.min(first.length, this.#credit)
@@ -141,9 +155,14 @@ export class TunnelStream implements Connection {
       else this.#unsent[0] = first.subarray(size)
       this.#credit -= size
       this.queuedBytes -= size
-      if (size > 0) this.#carrier!.sendData(size === first.length ? first : first.subarray(0, size), isLazy)
+      if (size > 0) this.#carrier!.sendData(size === first.length ? first : first.subarray(0, size), urgency)
     }
     return this.#unsent.length === 0
+  }
+
+  /** `queueMicrotask` costs far more than a promise. */
+  #deliverSoon(): void {
+    if (this.#unread.length > 0 || this.#closed !== undefined) void RESOLVED.then(() => this.#deliver())
   }
 
   #deliver(): void {

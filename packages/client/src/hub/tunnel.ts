@@ -2,11 +2,19 @@
 // streams in it, each to a named service. docs/architecture/hub.md describes the protocol.
 
 import type { Socket } from 'node:net'
-import { BufferPool, ConclaveError, parseJson, realClock, type Timer } from '@conclave/core'
+import {
+  BufferPool,
+  ConclaveError,
+  onNextTurn,
+  parseJson,
+  realClock,
+  YoungMap,
+  type Timer,
+} from '@conclave/core'
 import { FrameDecoder, ProtocolError } from '@conclave/protocol'
 import type { HubAnswer, HubHello, HubRefusal } from './handshake.ts'
 import type { Traffic } from './liveness.ts'
-import { CHUNK_BYTES, TunnelStream } from './tunnel-stream.ts'
+import { CHUNK_BYTES, TunnelStream, type Urgency } from './tunnel-stream.ts'
 
 /** A frame is four bytes of length, one byte of type, four bytes for the stream, and the payload. Unknown types are ignored. */
 const FrameType = { greeting: 0, open: 1, data: 2, credit: 3, close: 4, ping: 5, pong: 6 } as const
@@ -21,6 +29,7 @@ const RECORD_PAYLOAD_BYTES = 16 * 1024 - 4 - HEAD_BYTES
 const LAZY_MS = 4_000
 const BUFFERS = new BufferPool()
 const EMPTY = new Uint8Array()
+const RESOLVED = Promise.resolve()
 
 /** @internal */
 export interface TunnelHandler {
@@ -36,9 +45,11 @@ export class Tunnel {
   readonly #socket: Socket
   readonly #handler: TunnelHandler
   readonly #decoder: FrameDecoder
-  readonly #streams = new Map<number, TunnelStream>()
+  readonly #streams = new YoungMap<number, TunnelStream>()
   #traffic: Traffic = 'none'
-  /** Set while the socket holds lazy frames back. */
+  /** Whether the socket is corked, because its frames may still wait. */
+  #isHolding = false
+  readonly #isFlushPlanned = { microtask: false, turn: false }
   #lazyTimer: Timer | undefined
   #lastId = 0
   #state: 'greeting' | 'open' | 'closed' = 'greeting'
@@ -119,20 +130,21 @@ export class Tunnel {
     this.#streams.set(id, stream)
     stream.bind({
       localAddress: this.#socket.localAddress,
-      sendData: (bytes, isLazy) => this.#send(FrameType.data, id, bytes, isLazy),
+      sendData: (bytes, urgency) => this.#send(FrameType.data, id, bytes, urgency),
       sendCredit: bytes => {
         const payload = Buffer.allocUnsafe(4)
         payload.writeUInt32BE(bytes)
         this.#send(FrameType.credit, id, payload)
       },
-      sendClose: refusal => {
+      sendClose: (refusal, urgency) => {
         this.#streams.delete(id)
-        this.#send(FrameType.close, id, refusal === undefined ? EMPTY : Buffer.from(JSON.stringify(refusal)))
+        const payload = refusal === undefined ? EMPTY : Buffer.from(JSON.stringify(refusal))
+        this.#send(FrameType.close, id, payload, urgency)
       },
     })
   }
 
-  #send(type: number, id: number, payload: Uint8Array, isLazy = false): void {
+  #send(type: number, id: number, payload: Uint8Array, urgency: Urgency = 'now'): void {
     if (this.#state === 'closed') return
     const count = type === FrameType.data ? Math.ceil(payload.length / RECORD_PAYLOAD_BYTES) : 1
     const frames = BUFFERS.take(count * (4 + HEAD_BYTES) + payload.length)
@@ -144,21 +156,32 @@ export class Tunnel {
       frames.set(part, at)
       at += part.length
     }
-    if (isLazy) this.#holdBack()
-    else if (this.#traffic === 'none') this.#traffic = 'sent'
+    if (urgency !== 'now') this.#holdBack(urgency)
+    if (urgency !== 'lazily' && this.#traffic === 'none') this.#traffic = 'sent'
     this.#socket.write(frames, count === 1 ? undefined : error => error ?? BUFFERS.free(frames))
-    if (!isLazy) this.#flush()
+    if (urgency === 'now') this.#flush()
   }
 
-  #holdBack(): void {
-    if (this.#lazyTimer !== undefined) return
-    this.#socket.cork()
-    this.#lazyTimer = realClock.setTimer(LAZY_MS, () => this.#flush(), { unref: true })
+  #holdBack(urgency: Exclude<Urgency, 'now'>): void {
+    if (!this.#isHolding) this.#socket.cork()
+    this.#isHolding = true
+    if (urgency === 'lazily')
+      this.#lazyTimer ??= realClock.setTimer(LAZY_MS, () => this.#flush(), { unref: true })
+    else if (!this.#isFlushPlanned[urgency]) {
+      this.#isFlushPlanned[urgency] = true
+      const flush = (): void => {
+        this.#isFlushPlanned[urgency] = false
+        this.#flush()
+      }
+      if (urgency === 'turn') onNextTurn(flush)
+      else void RESOLVED.then(flush)
+    }
   }
 
   #flush(): void {
-    if (this.#lazyTimer === undefined) return
-    this.#lazyTimer.cancel()
+    if (!this.#isHolding) return
+    this.#isHolding = false
+    this.#lazyTimer?.cancel()
     this.#lazyTimer = undefined
     this.#socket.uncork()
   }
@@ -197,7 +220,8 @@ export class Tunnel {
       case FrameType.credit:
         return stream?.onCredit(payload.readUInt32BE())
       case FrameType.close: {
-        const refusal = parseJson(payload) as HubRefusal | undefined
+        // Parsing nothing would cost an exception for each stream.
+        const refusal = (payload.length === 0 ? undefined : parseJson(payload)) as HubRefusal | undefined
         this.#streams.delete(id)
         // The hub must not wait for a paused reader of a stream that its application has given up.
         if (this.#handler.onStream !== undefined) return stream?.abort(undefined)

@@ -1,4 +1,4 @@
-import type { Clock } from '@conclave/core'
+import { YoungMap, type Clock } from '@conclave/core'
 import { LinkError } from '../base/link/link.ts'
 import type { ServiceHandler } from '../base/link/worker-link.ts'
 import type { Attempt, AttemptOutcome, AttemptSpec } from '../run/run-events.ts'
@@ -24,7 +24,7 @@ export const UNLINKED_MS = { run: 5_000, answer: 60_000 }
 
 export type CallRunner = Pick<TaskRunner, 'reserveIds' | 'step'>
 
-type Send = (answer: CallAnswer, lines?: readonly string[]) => void
+type Send = (answer: CallAnswer, lines?: readonly string[], isFollowed?: boolean) => void
 
 export interface CallServerOptions {
   readonly clock: Clock
@@ -70,7 +70,7 @@ interface CallerLink {
 /** Runs the calls of other processes, and answers them directly. */
 export class CallServer {
   readonly #options: CallServerOptions
-  readonly #calls = new Map<string, OpenCall>()
+  readonly #calls = new YoungMap<string, OpenCall>()
   readonly #answers = new KeptAnswers()
   /**
    * The recent links, by id. The node knows each call that has come on them, unless its caller has cancelled
@@ -100,12 +100,18 @@ export class CallServer {
     }
   }
 
-  answer(outcome: AttemptOutcome): void {
+  /** Each caller gets its answers in one write. That write happens at once, because the next call may block the thread. */
+  answerAll(outcomes: readonly AttemptOutcome[]): void {
+    const links = outcomes.map(({ attempt }) => this.#openCallOf(attempt)?.link)
+    const lastOfLinks = new Map(links.map((link, at) => [link, at]))
+    outcomes.forEach((outcome, at) => this.answer(outcome, lastOfLinks.get(links[at]) !== at))
+  }
+
+  answer(outcome: AttemptOutcome, isFollowed = false): void {
     const { attempt, end: ending, json } = outcome
     const callId = attempt.spec.ownerId
-    const call = this.#calls.get(callId)
-    // The caller has cancelled the call, and may have sent it again.
-    if (call?.attempt !== attempt) return
+    const call = this.#openCallOf(attempt)
+    if (call === undefined) return
     if (call.fetches && call.waiting === undefined && json.length > UNASKED_CHARS) {
       call.waiting = outcome
       return this.#announce(callId, call)
@@ -115,7 +121,13 @@ export class CallServer {
       return call.link.send(this.#healthRefusal(callId) ?? { type: 'answer', callId, end: 'leaving' })
     const end = ending === 'succeeded' ? ending : 'failed'
     if (call.isResumable) this.#answers.keep(callId, { end, json, linkId: call.link.id })
-    call.link.send({ type: 'answer', callId, end }, [json])
+    call.link.send({ type: 'answer', callId, end }, [json], isFollowed)
+  }
+
+  /** The caller may have cancelled the call, and may have sent it again. */
+  #openCallOf(attempt: Attempt): OpenCall | undefined {
+    const call = this.#calls.get(attempt.spec.ownerId)
+    return call?.attempt === attempt ? call : undefined
   }
 
   /** After `full`, callers try another node for this call only. After `leaving`, they would never come back. */

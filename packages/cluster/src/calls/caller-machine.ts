@@ -1,4 +1,4 @@
-import { assert, Backoff, shuffle, type Machine, type Random } from '@conclave/core'
+import { assert, Backoff, shuffle, YoungMap, type Machine, type Random } from '@conclave/core'
 import { ambiguityOf, isTaskNamed } from '../base/tasks/task.ts'
 import type { CallablePool } from '../base/members/cluster-nodes.ts'
 import type { CallerEffect, CallerEvent, PendingCall } from './caller-events.ts'
@@ -56,7 +56,7 @@ interface CallState extends PendingCall {
   /** The number of nodes that have started the call. */
   usedAttempts: number
   /** These nodes have too many calls. */
-  readonly full: Set<KnownNode>
+  readonly full: KnownNode[]
   giveUpAtMs: number
   /** The cluster had no node when the call began. */
   readonly isEarly: boolean
@@ -74,7 +74,7 @@ interface Meaning {
 export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
   readonly #random: Random
   readonly #nodes = new Map<string, KnownNode>()
-  readonly #calls = new Map<string, CallState>()
+  readonly #calls = new YoungMap<string, CallState>()
   /** The unassigned calls, oldest first. */
   readonly #waiting = new Set<CallState>()
   /** The adopted calls that wait for a link to their node, oldest first. */
@@ -146,15 +146,25 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
         this.#placeWaiting(nowMs)
         break
       case 'called': {
-        const call = {
-          ...event.call,
-          node: undefined,
-          links: [],
-          usedAttempts: 0,
-          full: new Set<KnownNode>(),
-        }
-        const giveUpAtMs = nowMs + (call.adoptsFrom === undefined ? NODE_WAIT_MS : RETURN_MS)
-        this.#add({ ...call, isEarly: this.#nodes.size === 0, giveUpAtMs }, nowMs)
+        const { callId, task, attempts, adoptsFrom } = event.call
+        const giveUpAtMs = nowMs + (adoptsFrom === undefined ? NODE_WAIT_MS : RETURN_MS)
+        const isEarly = this.#nodes.size === 0
+        // A spread would give each call a hidden class of its own.
+        this.#add(
+          {
+            callId,
+            task,
+            attempts,
+            adoptsFrom,
+            node: undefined,
+            links: [],
+            usedAttempts: 0,
+            full: [],
+            isEarly,
+            giveUpAtMs,
+          },
+          nowMs,
+        )
         break
       }
       case 'answered':
@@ -310,7 +320,7 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
     if (call.adoptsFrom !== undefined) return this.#fail(call, 'lost')
     this.#takeFrom(node, call)
     call.usedAttempts--
-    if (reason === 'full') call.full.add(node)
+    if (reason === 'full') call.full.push(node)
     else if (node.pool === undefined) node.isLeaving = true
     else node.retryAtMs = nowMs + REST_MS
     call.giveUpAtMs = nowMs + NODE_WAIT_MS
@@ -364,7 +374,7 @@ export class CallerMachine implements Machine<CallerEvent, CallerEffect> {
       able.filter(({ isLeader }) => !isLeader || workers.length === 0),
       nowMs,
     )
-    const free = chosen.filter(node => !call.full.has(node))
+    const free = chosen.filter(node => !call.full.includes(node))
     if (free.length === 0 && chosen.length > 0) return this.#fail(call, 'full')
     const open = free.filter(({ link }) => link === 'open')
     if (open.length === 0) {

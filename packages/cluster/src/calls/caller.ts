@@ -4,14 +4,17 @@ import {
   deferred,
   Lifecycle,
   MachineRunner,
+  onNextTurn,
   orAborted,
   TimeoutError,
   UsageError,
   uuid,
+  YoungMap,
+  type Cancellation,
   type Deferred,
   type Network,
 } from '@conclave/core'
-import { limited, NodeCache, orGivenUp } from '@conclave/recipes'
+import { NodeCache } from '@conclave/recipes'
 import type { LinkSource } from '../base/secret/cluster-network.ts'
 import type { TaskError } from '../base/tasks/task-error.ts'
 import { decodeValue } from '../base/tasks/value-encoding.ts'
@@ -27,6 +30,8 @@ import { actingLeaderOf } from '../queues/model/leader-address.ts'
 import { nodeIdOf } from '../base/link/messages.ts'
 import { untilAnswered } from '../base/znodes/until-answered.ts'
 import { within } from '../base/znodes/within.ts'
+import { limitCall } from './limit-call.ts'
+import type { LocalNode } from '../base/link/own-link.ts'
 import { namesOn } from './known-tasks.ts'
 
 /** The limit of calls in flight, because each call holds its input in memory. Further calls fail at once. */
@@ -35,6 +40,7 @@ const MAX_CALLS = 10_000
 const READ_POOLS_MS = 2_000
 /** Receipts are batched for this long. A node keeps each answer until its receipt arrives. */
 const RECEIPT_MS = 100
+const RESOLVED = Promise.resolve()
 
 export interface CallRequest {
   readonly task: string
@@ -43,6 +49,8 @@ export interface CallRequest {
   readonly attempts: number
   readonly timeoutMs: number
   readonly signal?: AbortSignal | undefined
+  /** Like `signal`, but far cheaper. */
+  readonly cancellation?: Cancellation | undefined
   /**
    * The attempts that earlier requests for the same call have used. They only raise the number that the task
    * sees.
@@ -71,13 +79,15 @@ interface OpenCall {
 
 /** Calls tasks on the nodes of a cluster, and gets the answers directly from them. Connects at the first call. */
 export class Caller {
+  /** Set in a hub. Calls that this node forwards need no socket to it, and concurrent calls share their writes. */
+  hubNode: LocalNode | undefined
   readonly #options: LinkSource
   readonly #machine: CallerMachine
   readonly #runner: MachineRunner<CallerEvent, CallerEffect>
   readonly #links = new Map<string, ServiceLink>()
   /** Why the last link to each of these nodes has not opened. */
   readonly #failures = new Map<string, string>()
-  readonly #calls = new Map<string, OpenCall>()
+  readonly #calls = new YoungMap<string, OpenCall>()
   readonly #lifecycle = new Lifecycle('the connection to the cluster')
   #starting: Promise<void> | undefined
   #reading: Promise<void> | undefined
@@ -103,27 +113,34 @@ export class Caller {
     if (this.#calls.size >= MAX_CALLS) throw new OverloadedError('this process has')
     const { clock, random } = this.#options.platform
     const timeoutAtMs = clock.nowMs() + request.timeoutMs
-    return limited(clock, `the call of '${task}'`, request, async signal => {
-      signal.throwIfAborted()
-      if (this.#network === undefined) await orAborted(this.#start(), signal)
+    const call: OpenCall = { request, answer: deferred<unknown>(), timeoutAtMs, usedAttempts: 0 }
+    const run = async (ending: Cancellation): Promise<unknown> => {
+      ending.throwIfAborted()
+      if (this.#network === undefined) await orAborted(this.#start(), ending.signal)
       const callId = adopts?.callId ?? uuid(random)
-      const call: OpenCall = { request, answer: deferred<unknown>(), timeoutAtMs, usedAttempts: 0 }
       // Reject an earlier request for the same call. Its application has returned to this hub, and no longer
       // waits for that request.
       this.#calls.get(callId)?.answer.reject(new CallLostError(task, 1))
       this.#calls.set(callId, call)
       try {
         this.#runner.step({ type: 'called', call: { callId, task, attempts, adoptsFrom: adopts?.nodeId } })
-        return await orGivenUp(call.answer.promise, signal, () => call.usedAttempts > 0)
+        ending.onAbort(call.answer.reject)
+        return await call.answer.promise
       } finally {
-        if (this.#calls.get(callId) === call && this.#calls.delete(callId))
+        ending.detach()
+        if (this.#calls.get(callId) === call) {
+          this.#calls.delete(callId)
           this.#runner.step({ type: 'cancelled', callId })
+        }
       }
-    }).catch((error: unknown) => {
+    }
+    try {
+      return await limitCall(clock, request, run, () => call.usedAttempts > 0)
+    } catch (error) {
       const reason = error instanceof TimeoutError ? this.#whyUnreached(task) : undefined
       if (reason !== undefined) (error as Error).message += `; ${reason}`
       throw error
-    })
+    }
   }
 
   /** Ends all calls. */
@@ -136,6 +153,8 @@ export class Caller {
       this.#runner.close()
       for (const { answer, usedAttempts } of this.#calls.values())
         answer.reject(closedClusterError(usedAttempts > 0 ? 'unknown' : 'not-applied'))
+      // A hub's last messages leave in microtasks.
+      if (this.hubNode !== undefined) await new Promise<void>(onNextTurn)
       for (const link of this.#links.values()) link.close()
       await Promise.all([this.#nodes?.close(), this.#claims?.close(), this.#keeper?.close()])
     })
@@ -285,7 +304,10 @@ export class Caller {
   }
 
   #send(nodeId: string, message: CallerMessage, lines?: readonly string[]): void {
-    this.#links.get(nodeId)?.send(message, lines)
+    const link = this.#links.get(nodeId)
+    if (this.hubNode === undefined) return link?.send(message, lines)
+    // The place of an attempt leaves in a microtask, and must leave first. Otherwise a hub that dies in between loses the call.
+    void RESOLVED.then(() => link?.sendSoon(message, lines))
   }
 
   #link(nodeId: string): void {
@@ -299,8 +321,9 @@ export class Caller {
       const [callId, ...others] = answered.splice(0)
       link.send({ type: 'cancel', callId: callId!, others } satisfies CallerMessage)
     }
+    const local = node.relay === this.hubNode?.id ? this.hubNode : undefined
     const link: ServiceLink = new ServiceLink(
-      { network: this.#network!, clock, endpoint, nodeId: nodeIdOf(nodeId), service: 'calls' },
+      { network: this.#network!, clock, endpoint, nodeId: nodeIdOf(nodeId), service: 'calls', local },
       {
         onOpen: (tasks, linkId) => {
           this.#failures.delete(nodeId)

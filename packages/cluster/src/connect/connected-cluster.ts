@@ -8,6 +8,7 @@ import { restore, type RestoreInfo, type RestoreOptions } from '../operations/ba
 import type { LeaderOnDemand } from '../queues/client/queue-route.ts'
 import { encodeInput } from '../base/tasks/job-input.ts'
 import { ensureCluster, ensureWholeCluster } from '../base/znodes/access.ts'
+import type { LocalNode } from '../base/link/own-link.ts'
 import { Caller, type CallRequest } from '../calls/caller.ts'
 import type { ClusterRestartOptions } from '../operations/fleet/restart-fleet.ts'
 import { FleetControl, type ScaleOptions } from '../operations/fleet/fleet-control.ts'
@@ -111,6 +112,11 @@ export class ConnectedCluster<Tasks> extends BaseCluster<Tasks> implements Clust
     options: SubmitOptions,
   ): Promise<Job<Output>> {
     return new AuditedJob(this.source, await this.storeJob(task, inputs, options), true)
+  }
+
+  /** See `Caller.hubNode`. */
+  relayCallsOf(node: LocalNode): void {
+    this.#caller.hubNode = node
   }
 
   callNode(request: CallRequest): Promise<unknown> {

@@ -45,6 +45,22 @@ function start(slots = 1) {
   return { clock, server, running, connect, endAll }
 }
 
+test('call server - the last answer of each caller leaves at once, and takes the others along', () => {
+  const { server, running } = start()
+  const sent: string[] = []
+  const [a, b] = [0, 1].map(() =>
+    server.accept(({ callId }, _lines, isFollowed) =>
+      sent.push(`${callId} ${isFollowed ? 'waits' : 'leaves'}`),
+    ),
+  )
+  for (const callId of ['a1', 'b1', 'a2', 'b2', 'a3'])
+    (callId.startsWith('a') ? a : b)!.onMessage({ type: 'call', callId, task: 't', attempt: 1 }, ['1'])
+  const outcomes = [...running.values()].map(attempt => ({ attempt, end: 'succeeded', json: '2', runMs: 1 }))
+  a!.onMessage({ type: 'cancel', callId: 'a3' }, [])
+  server.answerAll(outcomes as never)
+  expect(sent).toEqual(['a1 waits', 'b1 waits', 'a2 leaves', 'b2 leaves'])
+})
+
 test.each(['succeeded', 'failed', 'returned', 'cancelled', 'disconnected'] as const)(
   'call server - a call that has ended as %s takes no room',
   ending => {

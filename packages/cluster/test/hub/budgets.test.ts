@@ -16,9 +16,12 @@ const isAdmitted = (turn: Promise<unknown> | undefined) =>
 
 test('request budget - medium requests wait, and small ones never do', async () => {
   const budget = new RequestBudget(512 * KIB)
-  const [first] = await Promise.all([budget.admit(256 * KIB, signal), budget.admit(256 * KIB, signal)])
-  expect(budget.admit(4 * KIB, signal)).toBeUndefined()
-  const third = budget.admit(4 * KIB + 1, signal)
+  const [first] = await Promise.all([
+    budget.admit(256 * KIB, { signal }),
+    budget.admit(256 * KIB, { signal }),
+  ])
+  expect(budget.admit(4 * KIB, { signal })).toBeUndefined()
+  const third = budget.admit(4 * KIB + 1, { signal })
   expect(await isAdmitted(third)).toBe(false)
   first![Symbol.dispose]()
   await third
@@ -27,11 +30,11 @@ test('request budget - medium requests wait, and small ones never do', async () 
 test('request budget - large requests wait in order, and hold up no medium one', async () => {
   const budget = new RequestBudget(3 * MIB)
   const givingUp = new AbortController()
-  const first = await budget.admit(2 * MIB, signal)
-  const heavy = budget.admit(2 * MIB, givingUp.signal)
-  const light = budget.admit(MIB, signal)
-  const giant = budget.admit(9 * MIB, signal)
-  await budget.admit(256 * KIB, signal)
+  const first = await budget.admit(2 * MIB, { signal })
+  const heavy = budget.admit(2 * MIB, givingUp)
+  const light = budget.admit(MIB, { signal })
+  const giant = budget.admit(9 * MIB, { signal })
+  await budget.admit(256 * KIB, { signal })
   expect(await isAdmitted(light)).toBe(false)
   givingUp.abort(new Error('gone'))
   await expect(heavy).rejects.toThrow('gone')
@@ -43,11 +46,11 @@ test('request budget - large requests wait in order, and hold up no medium one',
 
 test('request budget - at most 200 requests wait, and hold up no request that fits', async () => {
   const budget = new RequestBudget(MIB)
-  await budget.admit(MIB, signal)
-  const waiting = Array.from({ length: 200 }, () => budget.admit(MIB, new AbortController().signal))
+  await budget.admit(MIB, { signal })
+  const waiting = Array.from({ length: 200 }, () => budget.admit(MIB, new AbortController()))
   expect(await isAdmitted(waiting.at(-1))).toBe(false)
-  await expect(budget.admit(MIB, signal)).rejects.toMatchObject({ code: 'OVERLOADED' })
-  await budget.admit(256 * KIB, signal)
+  await expect(budget.admit(MIB, { signal })).rejects.toMatchObject({ code: 'OVERLOADED' })
+  await budget.admit(256 * KIB, { signal })
 })
 
 test('request budget - a large result counts until its request ends', async () => {

@@ -1,4 +1,4 @@
-import type { Cancellation } from './cancellation.ts'
+import type { Cancellation } from '@conclave/core'
 import { withDecodedHeaders } from './decoded-headers.ts'
 import type { WireWatch } from './wire-watch.ts'
 

@@ -1,7 +1,9 @@
 // One HTTP request to one instance, and the rules that say whether it may be sent again.
 
 import {
+  Cancellation,
   ConclaveError,
+  followWeakly,
   formatEndpoint,
   TimeoutError,
   UsageError,
@@ -12,11 +14,9 @@ import {
 import { amended } from '../errors.ts'
 import { causeOf, reasonOf } from '../fetch-failure.ts'
 import type { ServiceInstance } from '../service-instance.ts'
-import { Cancellation } from './cancellation.ts'
 import { deliveryOf, faultOf, isRefusedOptions, type FailedFetch, type Fault } from './failure-rules.ts'
 import { fetchTransport, type Flight, type Transport } from './fetch-transport.ts'
 import { hasHeader, isStream, snapshotContent } from './request-options.ts'
-import { followWeakly } from './weak-follower.ts'
 import { WireWatch } from './wire-watch.ts'
 
 /** The options of `fetch`, and how to choose an instance and when to try another. */

@@ -60,7 +60,11 @@ export interface UnstartedLink extends LinkEnd {
 
 /** Passes the messages and the end of one link on to another. */
 export function passingTo(other: LinkEnd): LinkHandler {
-  return { onMessage: (header, lines) => other.send(header as object, lines), onClose: () => other.destroy() }
+  return {
+    onMessage: (header, lines) => other.sendSoon(header as object, lines),
+    // The last messages must leave first.
+    onClose: () => void RESOLVED.then(() => other.destroy()),
+  }
 }
 
 /** Messages over one connection. Both sides send pings, and close the link if the other side stops answering. */
@@ -74,6 +78,7 @@ export class Link {
   /** The messages that wait for the next write. */
   #lazy: JoinedLines[] = []
   #lazyTimer: Timer | undefined
+  #isFlushPlanned = false
   #failure: Error | undefined
   #hasSentFormat = false
   #hasCheckedFormat = false
@@ -98,8 +103,7 @@ export class Link {
   }
 
   send(header: object, lines: readonly string[] = []): void {
-    this.#write(this.#hasSentFormat ? header : { ...header, format: LINK_FORMAT }, lines)
-    this.#hasSentFormat = true
+    this.#write(this.#withFormat(header), lines)
   }
 
   /** Sends a message together with the next one, or after `LAZY_MS`. Each write wakes the other process, which costs more than its bytes. */
@@ -113,10 +117,19 @@ export class Link {
 
   /** Sends a message together with the next one, or after the present callback. */
   sendSoon(header: object, lines: readonly string[]): void {
-    this.#lazy.push(textOf(header, lines))
+    this.#lazy.push(textOf(this.#withFormat(header), lines))
+    if (this.#isFlushPlanned) return
+    this.#isFlushPlanned = true
     void RESOLVED.then(() => {
+      this.#isFlushPlanned = false
       if (this.#lazy.length > 0) this.#flush()
     })
+  }
+
+  #withFormat(header: object): object {
+    if (this.#hasSentFormat) return header
+    this.#hasSentFormat = true
+    return { ...header, format: LINK_FORMAT }
   }
 
   #write(header: object, lines: readonly string[]): void {

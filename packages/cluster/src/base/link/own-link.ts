@@ -3,7 +3,13 @@ import { Link, type LinkEnd, type LinkHandler, type UnstartedLink } from './link
 
 const NO_LINES: readonly string[] = []
 
-/** One end of the link between a leader and the worker of its own node. Messages pass as they are, after the present callback. */
+/** A node in this thread. A link to it needs no socket. */
+export interface LocalNode {
+  readonly id: string
+  accept(link: UnstartedLink): void
+}
+
+/** One end of a link within a thread, such as between a leader and the worker of its own node. Messages pass as they are, after the present callback. */
 export class OwnLink implements UnstartedLink {
   readonly other: OwnLink
   #handler: LinkHandler | undefined

@@ -1,7 +1,8 @@
 import { formatEndpoint, type Clock, type Endpoint, type Network, type Timer } from '@conclave/core'
 import { LAST_UNNAMED_RELEASE } from '../members/releases.ts'
-import { Link, LinkError } from './link.ts'
+import { Link, LinkError, type LinkEnd, type LinkHandler } from './link.ts'
 import type { Greeting, GreetingAnswer, NodeService } from './messages.ts'
+import { OwnLink, type LocalNode } from './own-link.ts'
 
 /** A live node on the same network answers much sooner. */
 const OPEN_TIMEOUT_MS = 2_000
@@ -14,6 +15,8 @@ export interface ServiceLinkOptions {
   /** The expected node. Another node may use that port by now. */
   readonly nodeId: string
   readonly service: NodeService
+  /** The node that listens at `endpoint`, if it is in this thread. */
+  readonly local?: LocalNode | undefined
 }
 
 export interface ServiceLinkHandler {
@@ -34,11 +37,11 @@ export class ServiceLink {
   /** The node has refused the link only because its thread is blocked. */
   isNodeBlocked = false
   hasConnected = false
-  readonly #link: Link
+  readonly #link: LinkEnd
   readonly #opening: Timer
 
   constructor(
-    { network, clock, endpoint, nodeId, service }: ServiceLinkOptions,
+    { network, clock, endpoint, nodeId, service, local }: ServiceLinkOptions,
     handler: ServiceLinkHandler,
   ) {
     let isOpen = false
@@ -50,7 +53,7 @@ export class ServiceLink {
       this.#opening.cancel()
       handler.onOpen(answer.tasks, answer.linkId, answer.release ?? LAST_UNNAMED_RELEASE)
     }
-    this.#link = new Link(network.connect(endpoint), clock, {
+    const events: LinkHandler = {
       onConnect: () => {
         this.hasConnected = true
         this.#link.send({ type: 'use', service, nodeId } satisfies Greeting)
@@ -63,15 +66,23 @@ export class ServiceLink {
         this.#opening.cancel()
         handler.onClose(error)
       },
-    })
+    }
+    const link = local === undefined ? new Link(network.connect(endpoint), clock, events) : new OwnLink()
+    this.#link = link
     this.#opening = clock.setTimer(OPEN_TIMEOUT_MS, () => {
       this.#link.destroy(new LinkError(`node ${nodeId} does not answer`))
     })
-    this.#link.start()
+    link.start(events)
+    if (link instanceof OwnLink) local!.accept(link.other)
   }
 
   send(message: object, lines: readonly string[] = []): void {
     this.#link.send(message, lines)
+  }
+
+  /** See `Link.sendSoon`. */
+  sendSoon(message: object, lines: readonly string[] = []): void {
+    this.#link.sendSoon(message, lines)
   }
 
   close(): void {

@@ -37,7 +37,8 @@ export interface Forwarder {
   join(ticket: number, callee: LinkEnd): ServiceHandler | undefined
 }
 
-export type ServiceSender = (message: object, lines?: readonly string[]) => void
+/** With `isFollowed`, the message waits for the next one, so that they share a write. */
+export type ServiceSender = (message: object, lines?: readonly string[], isFollowed?: boolean) => void
 
 /** Receives what a process sends to a service. */
 export interface ServiceHandler {
@@ -194,7 +195,9 @@ export class WorkerLink {
       if (this.#service !== undefined) return
       return this.#answer({ type: 'refused', reason: `it is node ${this.#options.workerId}` })
     }
-    const offered = this.#handler.onVisitor(service, (message, lines) => this.#link.send(message, lines))
+    const offered = this.#handler.onVisitor(service, (message, lines = [], isFollowed) =>
+      isFollowed === true ? this.#link.sendSoon(message, lines) : this.#link.send(message, lines),
+    )
     if (offered === undefined)
       return this.#answer({ type: 'refused', reason: `it does not serve ${service}` })
     const { tasks, linkId, ...handler } = offered

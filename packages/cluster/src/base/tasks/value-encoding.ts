@@ -70,6 +70,16 @@ function isPlainJson(value: unknown, depth: number): boolean {
   return true
 }
 
+/** Whether this plain object has only fields that both encodings write as JSON does. */
+function isFlatJson(value: object): boolean {
+  if (Object.getPrototypeOf(value) !== Object.prototype || Symbol.toStringTag in value) return false
+  for (const key in value) {
+    const field = (value as Record<string, unknown>)[key]
+    if ((typeof field === 'object' && field !== null) || !isPlainJson(field, 0)) return false
+  }
+  return true
+}
+
 function hasNamedFields(array: readonly unknown[]): boolean {
   // `Object.keys` would create a string for each index.
   return Object.values(array).length > array.length
@@ -116,6 +126,7 @@ class ValueWriter {
       if (!hasNamedFields(value)) return this.#writeItems(value, this.#isRich ? 'Array' : undefined)
       throw this.#error('is a named field of an array, and would be lost', Object.keys(value).at(-1))
     }
+    if (isFlatJson(value)) return JSON.stringify(value)
     this.#checkFields(value)
     const fields: string[] = []
     for (const [key, field] of Object.entries(value)) {

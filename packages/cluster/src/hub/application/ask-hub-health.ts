@@ -19,6 +19,6 @@ export async function askHubHealth(dialer: HubDialer, signal: AbortSignal): Prom
     if (error instanceof ExchangeCut && isRefusal(error.cause)) return {}
     throw error
   } finally {
-    exchange.abort(new Error('the request is over'))
+    exchange.abort()
   }
 }

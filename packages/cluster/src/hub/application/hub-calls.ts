@@ -1,28 +1,38 @@
-import { codeOf } from '@conclave/core'
+import { codeOf, type Cancellation } from '@conclave/core'
 import { CallLostError } from '../../calls/call-errors.ts'
 import type { CallRequest } from '../../calls/caller.ts'
 import type { CallAttempt } from '../../calls/caller-events.ts'
-import type { HubRequests } from './hub-requests.ts'
+import { ONCE, type HubRequests } from './hub-requests.ts'
 
 /** Lets the hub call a node. If that hub is lost, the next hub asks the same node for the answer, before it uses another attempt. */
 export async function callThroughHub(
   requests: HubRequests,
   { task, input, attempts, timeoutMs }: Pick<CallRequest, 'task' | 'input' | 'attempts' | 'timeoutMs'>,
-  signal: AbortSignal,
+  cancellation: Cancellation,
 ): Promise<unknown> {
-  const options = { signal, isPatient: true, isResumable: true } as const
   for (let usedAttempts = 0; usedAttempts < attempts;) {
     const request = { task, input, attempts: attempts - usedAttempts, usedAttempts, timeoutMs }
     let place = undefined as CallAttempt | undefined
     const onItem = (item: CallAttempt): void => void (place = item)
     try {
-      return await requests.ask('call', [request], { ...options, mayRepeat: () => false, onItem })
+      return await requests.ask('call', [request], {
+        cancellation,
+        isPatient: true,
+        isResumable: true,
+        mayRepeat: ONCE.mayRepeat!,
+        onItem,
+      })
     } catch (error) {
       if (codeOf(error) !== 'HUB_UNREACHABLE') throw error
     }
     usedAttempts = place?.attempt ?? usedAttempts + 1
     try {
-      if (place !== undefined) return await requests.ask('call.adopt', [task, place, timeoutMs], options)
+      if (place !== undefined)
+        return await requests.ask('call.adopt', [task, place, timeoutMs], {
+          cancellation,
+          isPatient: true,
+          isResumable: true,
+        })
     } catch (error) {
       if (codeOf(error) !== 'CALL_LOST' && codeOf(error) !== 'HUB_VERSION') throw error
     }

@@ -1,10 +1,10 @@
 import { ClosedError, TimeoutError, uuid } from '@conclave/core'
-import { limited, orGivenUp } from '@conclave/recipes'
 import type { BackupOptions } from '../../operations/backup/back-up.ts'
 import type { BackupInfo } from '../../operations/backup/backup-records.ts'
 import { checkBackup } from '../../operations/backup/check-backup.ts'
 import type { RestoreInfo, RestoreOptions } from '../../operations/backup/restore.ts'
 import type { CallRequest } from '../../calls/caller.ts'
+import { limitCall } from '../../calls/limit-call.ts'
 import { BaseCluster, submittedJobOf, type ConnectionWorkers } from '../../connect/base-cluster.ts'
 import type { Cluster, SubmitOptions } from '../../connect/cluster.ts'
 import type { StoreControl } from '../../connect/store-control.ts'
@@ -86,15 +86,14 @@ export class HubCluster<Tasks> extends BaseCluster<Tasks> implements Cluster<Tas
     }
   }
 
-  protected async callNode({ signal, ...request }: CallRequest): Promise<unknown> {
-    const { task, timeoutMs } = request
-    const isSent = signal?.aborted !== true
+  protected async callNode(request: CallRequest): Promise<unknown> {
+    const isSent = request.signal?.aborted !== true
     try {
-      return await limited(
+      return await limitCall(
         this.#source.platform.clock,
-        `the call of '${task}'`,
-        { signal, timeoutMs },
-        limit => orGivenUp(callThroughHub(this.#requests, request, limit), limit, () => isSent),
+        request,
+        ending => callThroughHub(this.#requests, request, ending),
+        () => isSent,
       )
     } catch (error) {
       const { trouble } = this.#hub.seat

@@ -8,12 +8,15 @@ import {
 } from '@conclave/client'
 import {
   Backoff,
+  Cancellation,
   ClosedError,
   codeOf,
   ConclaveError,
   currentActor,
+  followWeakly,
   sleep,
   uuid,
+  YoungMap,
   type Outcome,
   type Platform,
   type Timer,
@@ -27,9 +30,12 @@ import { ResendQueue } from './resend-queue.ts'
 import { isRefusal } from './seat.ts'
 
 const RETRY_BACKOFF = { baseMs: 20, maxMs: 1_000 }
+const NEVER: Timer = { cancel() {} }
 
 export interface HubRequestOptions {
   readonly signal?: AbortSignal | undefined
+  /** Takes the place of `signal`. */
+  readonly cancellation?: Cancellation
   /** Called in each attempt whose input the hub wants. */
   readonly input?: (signal: AbortSignal) => Iterable<unknown> | AsyncIterable<unknown>
   /** Asked after each attempt that the hub may have begun. Default: the request is safe to repeat. */
@@ -55,7 +61,7 @@ export class HubRequests {
   readonly #dialer: HubDialer
   readonly #cluster: string
   readonly #platform: Pick<Platform, 'clock' | 'random'>
-  readonly #open = new Set<AbortController>()
+  readonly #open = new YoungMap<Cancellation, true>()
   readonly #resends: ResendQueue
   #closedWith: Error | undefined
 
@@ -110,15 +116,13 @@ export class HubRequests {
     const envelope: Envelope = { cluster: this.#cluster, by: currentActor(), args, id }
     let isResuming = false
     const backoff = new Backoff(random, RETRY_BACKOFF)
-    const ending = new AbortController()
-    const signal =
-      options.signal === undefined ? ending.signal : AbortSignal.any([ending.signal, options.signal])
+    const ending = new Cancellation(options.cancellation ?? (options.signal && followWeakly(options.signal)))
     let exchange: Exchange | undefined
     let [outcome, reason]: [Outcome, string] = ['not-applied', 'it does not answer']
     let overload: Error | undefined
     const onLate = (): void => {
-      if (exchange?.hasConnected === true && !exchange.signal.aborted) deadline = undefined
-      else if (options.isPatient !== true)
+      if (exchange?.hasConnected === true && !exchange.cut.isAborted) deadline = undefined
+      else
         ending.abort(overload ?? unreachable(`the hub was away for ${this.outageMs} ms: ${reason}`, outcome))
     }
     const checkRepeat = (): void => {
@@ -126,13 +130,17 @@ export class HubRequests {
         throw unreachable(`the connection to the hub broke during '${name}': ${reason}`, outcome)
     }
     const pause = (): Promise<void> =>
-      overload === undefined ? sleep(clock, backoff.nextDelayMs(), signal) : this.#resends.wait(signal)
-    let deadline: Timer | undefined = clock.setTimer(this.outageMs, onLate)
-    signal.addEventListener('abort', () => exchange?.abort(signal.reason), { once: true })
-    this.#open.add(ending)
+      overload === undefined
+        ? sleep(clock, backoff.nextDelayMs(), ending.signal)
+        : this.#resends.wait(ending.signal)
+    const newDeadline = (): Timer =>
+      options.isPatient === true ? NEVER : clock.setTimer(this.outageMs, onLate)
+    let deadline: Timer | undefined = newDeadline()
+    ending.onAbort(reason => exchange?.abort(reason))
+    this.#open.set(ending, true)
     try {
       for (; ; await pause()) {
-        signal.throwIfAborted()
+        ending.throwIfAborted()
         exchange = new Exchange(this.#dialer.open(isResuming ? 'resume' : name))
         try {
           const sent = isResuming ? { ...envelope, args: [id] } : envelope
@@ -141,14 +149,14 @@ export class HubRequests {
           // An earlier attempt may have been applied.
           overload = isBudgetRefusal(error) ? budgetRefusal(outcome) : undefined
           if (overload !== undefined) {
-            exchange.abort(OVER)
+            exchange.abort()
             exchange = undefined
             // The deadline may have passed during this attempt.
             if (deadline === undefined) onLate()
             continue
           }
           if (isResuming && isUnknownToHub(error)) {
-            exchange.abort(OVER)
+            exchange.abort()
             isResuming = false
             checkRepeat()
             continue
@@ -161,7 +169,7 @@ export class HubRequests {
           if (id === undefined) checkRepeat()
           else isResuming = true
           deadline?.cancel()
-          deadline = clock.setTimer(this.outageMs, onLate)
+          deadline = newDeadline()
         }
       }
     } catch (error) {
@@ -170,19 +178,17 @@ export class HubRequests {
     } finally {
       deadline?.cancel()
       this.#open.delete(ending)
-      ending.abort(OVER)
+      ending.detach()
+      exchange?.abort()
     }
   }
 
   /** All requests end with this error. */
   close(error: Error): void {
     this.#closedWith ??= error
-    for (const ending of this.#open) ending.abort(error)
+    for (const ending of this.#open.keys()) ending.abort(error)
   }
 }
-
-/** Shared, because a new error for each request would cost its stack. */
-const OVER = new Error('the request is over')
 
 async function* attempt(
   exchange: Exchange,
@@ -190,14 +196,17 @@ async function* attempt(
   { input }: HubRequestOptions,
 ): AsyncGenerator<unknown, unknown, undefined> {
   const sendInput = async (): Promise<void> => {
-    for await (const item of input?.(exchange.signal) ?? []) await exchange.sendItem(item)
+    for await (const item of input?.(exchange.cut.signal) ?? []) await exchange.sendItem(item)
     await exchange.send('end')
   }
   const abort = (error: unknown): void => exchange.abort(error)
   exchange.send('value', envelope).catch(abort)
   for (;;) {
     const { kind, value } = await exchange.receive()
-    if (kind === 'end') return value
+    if (kind === 'end') {
+      exchange.finish()
+      return value
+    }
     if (kind === 'error') throw unpackError(value as PackedError)
     if (kind === 'want') sendInput().catch(abort)
     else yield value

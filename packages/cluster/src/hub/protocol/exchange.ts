@@ -1,4 +1,4 @@
-import { deferred, orAborted, UsageError, type Connection, type Deferred } from '@conclave/core'
+import { Cancellation, deferred, UsageError, type Connection, type Deferred } from '@conclave/core'
 import { FrameDecoder } from '@conclave/protocol'
 import { decodeValue, encodeValue } from '../../base/tasks/value-encoding.ts'
 
@@ -20,12 +20,17 @@ export class ExchangeCut extends Error {
   }
 }
 
+/** Shared, because a new error for each request would cost its stack. */
+const CLOSED = new ExchangeCut(undefined)
+const OVER = new Error('the request is over')
+
 /** The parts of one request to a hub, in both directions and with back-pressure. */
 export class Exchange {
   /** Whether the other side may have received something. */
   hasConnected = false
+  /** Aborts when the stream has ended. */
+  readonly cut: Cancellation = new Cancellation()
   readonly #stream: Connection
-  readonly #cut = new AbortController()
   readonly #unread: Buffer[] = []
   #arrived: Deferred<void> | undefined
   #drained: Deferred<void> | undefined
@@ -41,7 +46,7 @@ export class Exchange {
       }
       if (this.#unread.length === 0) return
       stream.pause()
-      this.#arrived?.resolve()
+      this.#wake()
     }
     let isFirst = true
     this.#stream = stream
@@ -62,13 +67,8 @@ export class Exchange {
         this.#drained?.resolve()
         this.#drained = undefined
       },
-      onClose: error => this.abort(new ExchangeCut(error)),
+      onClose: error => this.abort(error === undefined ? CLOSED : new ExchangeCut(error)),
     })
-  }
-
-  /** Aborts when the stream has ended. */
-  get signal(): AbortSignal {
-    return this.#cut.signal
   }
 
   sendItem(item: unknown): Promise<void> {
@@ -77,34 +77,50 @@ export class Exchange {
 
   /** Resolves when the stream takes more. */
   async send(kind: Part['kind'], value?: unknown): Promise<void> {
-    this.signal.throwIfAborted()
+    this.cut.throwIfAborted()
     const body =
       kind === 'bytes' ? (value as Uint8Array) : Buffer.from(encodeValue(value, 'argument', 'rich'))
     if (body.length >= MAX_PART_BYTES)
       throw new UsageError(`a request to a hub, or its answer, has ${body.length} bytes; the limit is 64 MiB`)
-    const head = Buffer.alloc(5, KINDS.indexOf(kind))
+    const head = Buffer.allocUnsafe(5)
+    head[4] = KINDS.indexOf(kind)
     head.writeUInt32BE(1 + body.length)
-    if (!this.#stream.write(Buffer.concat([head, body])))
-      await orAborted((this.#drained ??= deferred()).promise, this.signal)
+    const part = Buffer.concat([head, body])
+    if (this.#stream.writeSoon?.(part) ?? this.#stream.write(part)) return
+    await (this.#drained ??= deferred()).promise
   }
 
   /** Only one call at a time. */
   async receive(): Promise<Part> {
     if (this.#unread.length === 0) {
-      this.signal.throwIfAborted()
+      this.cut.throwIfAborted()
       this.#stream.resume()
       await (this.#arrived = deferred()).promise
     }
     const frame = this.#unread.shift()
-    if (frame === undefined) throw this.signal.reason
+    if (frame === undefined) throw this.cut.reason
     const kind = KINDS[frame[0]!] ?? 'error'
     return { kind, value: kind === 'bytes' ? frame.subarray(1) : decodeValue(frame.toString('utf8', 1)) }
   }
 
   /** Ends the stream. `send` and `receive` throw the reason from now on. */
-  abort(reason: unknown): void {
-    this.#cut.abort(reason)
-    this.#arrived?.resolve()
+  abort(reason: unknown = OVER): void {
+    if (this.cut.isAborted) return
+    this.cut.abort(reason)
+    this.#wake()
+    this.#drained?.reject(this.cut.reason)
     this.#stream.destroy()
+  }
+
+  /** Like `abort`, once the answer has arrived. The end of the stream may then share a write with the next request. */
+  finish(): void {
+    this.#stream.destroyLazily?.()
+    this.abort()
+  }
+
+  /** Node.js tracks each promise that is resolved twice, which is slow. */
+  #wake(): void {
+    this.#arrived?.resolve()
+    this.#arrived = undefined
   }
 }

@@ -16,7 +16,8 @@ import { DirectRoute } from '../../queues/client/direct-route.ts'
 import { isS3 } from '../../storage/store/store-url.ts'
 import type { AnyTaskModule } from '../../base/tasks/task.ts'
 import type { ClusterLayout } from '../../base/znodes/layout.ts'
-import { LeaderLinks, type LeadingNode } from './leader-links.ts'
+import type { LocalNode } from '../../base/link/own-link.ts'
+import { LeaderLinks } from './leader-links.ts'
 import { memberHandlers } from './member-handlers.ts'
 import { NodeChecks, type HubNodeFacts } from './node-checks.ts'
 import { operatorHandlers } from './operator-handlers.ts'
@@ -60,7 +61,7 @@ export interface HubServiceOptions {
 }
 
 /** The node that a `HubService` owns. */
-export interface HubNode extends LeadingNode {
+export interface HubNode extends LocalNode {
   /** Whether it leads or stands in. */
   readonly hasOffice: boolean
   readonly cluster: ConnectedCluster<AnyTaskModule>
@@ -160,6 +161,7 @@ export class HubService {
       ...workHandlers(cluster, options.cron, values),
       ...operatorHandlers({ cluster, options, spool, files: this, nodeId: this.#node.id }),
     }
+    cluster.relayCallsOf(this.#node)
     const network = await source.network.open()
     this.#links = new LeaderLinks(this.#node, source, network)
     this.#checks = new NodeChecks({

@@ -1,23 +1,17 @@
 import type { Connection, Network } from '@conclave/core'
 import { NodeCache } from '@conclave/recipes'
 import { FilteredLink } from '../../base/link/filtered-link.ts'
-import { passingTo, type LinkEnd, type UnstartedLink } from '../../base/link/link.ts'
-import { startLink } from '../../base/link/own-link.ts'
+import { passingTo, type LinkEnd } from '../../base/link/link.ts'
+import { startLink, type LocalNode } from '../../base/link/own-link.ts'
 import { observeLeader, type LeaderInfo } from '../../base/members/observe-leader.ts'
 import type { QueueSource } from '../../queues/client/leader-connection.ts'
 import { actingLeaderOf, type NodeAddress } from '../../queues/model/leader-address.ts'
 import { LinkGuard } from './link-guard.ts'
 import type { HubVisitor } from './seats.ts'
 
-/** The node of a hub, as the links of applications need it. */
-export interface LeadingNode {
-  readonly id: string
-  accept(link: UnstartedLink): void
-}
-
 /** Passes the links of applications to the node that leads or stands in. That may be the hub's own node. */
 export class LeaderLinks {
-  readonly #node: LeadingNode
+  readonly #node: LocalNode
   readonly #source: QueueSource
   readonly #network: Network
   /** The node of each link. */
@@ -26,7 +20,7 @@ export class LeaderLinks {
   #leader: LeaderInfo | null = null
   #target: NodeAddress | null = null
 
-  constructor(node: LeadingNode, source: QueueSource, network: Network) {
+  constructor(node: LocalNode, source: QueueSource, network: Network) {
     this.#node = node
     this.#source = source
     this.#network = network

@@ -37,8 +37,10 @@ export class RequestBudget {
   }
 
   /** Returns `undefined` for a request that does not count. Rejects with `budgetRefusal`. Dispose of the result once. */
-  admit(bytes: number, signal: AbortSignal): Promise<Disposable> | undefined {
+  admit(bytes: number, asker: { readonly signal: AbortSignal }): Promise<Disposable> | undefined {
     if (bytes <= SMALL_BYTES) return undefined
+    // The signal may be created only now.
+    const { signal } = asker
     const limiter = bytes > WINDOW_BYTES ? this.#large : this.#medium
     if (limiter.hasRoom(bytes)) return limiter.enter(bytes, signal)
     if (this.#waiting >= MAX_WAITING) return Promise.reject(budgetRefusal())

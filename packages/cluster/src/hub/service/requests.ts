@@ -1,5 +1,5 @@
 import type { HubGrant, TunnelStream } from '@conclave/client'
-import { actingDuring, ConclaveError, sleep, type Clock } from '@conclave/core'
+import { actingDuring, ConclaveError, sleep, type Cancellation, type Clock } from '@conclave/core'
 import type { ClusterLayout } from '../../base/znodes/layout.ts'
 import { Exchange } from '../protocol/exchange.ts'
 import type { Envelope, ProcedureName, Procedures } from '../protocol/procedures.ts'
@@ -15,6 +15,8 @@ export interface HubCall {
   readonly grant: HubGrant
   /** Aborts when the application has gone. */
   readonly signal: AbortSignal
+  /** Like `signal`, but far cheaper. */
+  readonly cancellation: Cancellation
   /** Without a seat, it ends the stream, and the application repeats its request. */
   readonly seat: () => HeldSeat
   /** The application reads its source only from the first `next` on. */
@@ -38,8 +40,8 @@ export type HandlersOf<Topic extends string> = ProcedureHandlers<Extract<Procedu
 
 /** These requests bring new work of any size. */
 const GROWING: readonly ProcedureName[] = ['job.submit', 'queues.upload']
-/** Each connection makes these requests, and they write no audit line. Tracking their actor would slow down every promise. */
-const UNAUDITED = /^(worker|queues)\./
+/** These requests are frequent, and write no audit line. Tracking their actor would slow down every promise. */
+const UNAUDITED = /^(worker\.|queues\.|call)/
 const ROOM_POLL_MS = 250
 
 export interface RequestService {
@@ -54,11 +56,12 @@ export interface RequestService {
 
 /** Answers one request. Never rejects. */
 export async function serveRequest(
-  { handlers, layout, resumable, budget, ...room }: RequestService,
+  hub: RequestService,
   service: string,
   stream: TunnelStream,
   visitor: HubVisitor,
 ): Promise<void> {
+  const { handlers, layout, resumable, budget } = hub
   if (!Object.hasOwn(PROCEDURE_NEEDS, service))
     return stream.destroy({
       code: 'HUB_VERSION',
@@ -68,7 +71,7 @@ export async function serveRequest(
   const refusal = scopeRefusal(visitor.grant, PROCEDURE_NEEDS[name], `'${name}'`)
   if (refusal !== undefined) return stream.destroy({ code: refusal.code, message: refusal.message })
   let turn: Promise<Disposable> | undefined
-  const exchange: Exchange = new Exchange(stream, bytes => (turn = budget.admit(bytes, exchange.signal)))
+  const exchange: Exchange = new Exchange(stream, bytes => (turn = budget.admit(bytes, exchange.cut)))
   using _ = {
     [Symbol.dispose]: () =>
       void turn?.then(
@@ -81,19 +84,18 @@ export async function serveRequest(
   try {
     const { cluster, by, args, id } = (await exchange.receive()).value as Envelope
     if (name !== 'health') checkServedCluster(layout, cluster)
-    const checkRoom = (): Promise<void> => awaitRoom(name, visitor, room, exchange.signal)
+    const checkRoom = (): Promise<void> => awaitRoom(name, visitor, hub, exchange.cut.signal)
     if (GROWING.includes(name)) await checkRoom()
     const keyOf = (given: unknown): string => JSON.stringify([visitor.grant.name, given])
     const answer = (): Promise<unknown> => {
-      if (name === 'resume') return resumable.resume(keyOf(args[0]), exchange.signal)
+      if (name === 'resume') return resumable.resume(keyOf(args[0]), exchange.cut)
       const handle = handlers[name] as (call: HubCall, ...args: unknown[]) => Promise<unknown>
-      const makeRoom = (bytes: number): Promise<void> => budget.admitResult(bytes, exchange.signal)
-      const work = (signal: AbortSignal): Promise<unknown> => {
-        const act = async (): Promise<unknown> =>
-          handle({ ...callOf(exchange, visitor, checkRoom), signal, makeRoom }, ...args)
+      const work = (ending: Cancellation): Promise<unknown> => {
+        const call = new ServedCall(exchange, visitor, { ending, budget, checkRoom })
+        const act = async (): Promise<unknown> => handle(call, ...args)
         return UNAUDITED.test(name) ? act() : actingDuring(actorOf(visitor.grant, by), act)
       }
-      return id === undefined ? work(exchange.signal) : resumable.run(keyOf(id), exchange.signal, work)
+      return id === undefined ? work(exchange.cut) : resumable.run(keyOf(id), exchange.cut, work)
     }
     isKept = name === 'resume' || id !== undefined
     await exchange.send('end', await answer())
@@ -125,26 +127,50 @@ async function awaitRoom(
     throw new ConclaveError(whyFull, { code: 'HUB_FAILED', outcome, retryable: true })
 }
 
-function callOf(
-  exchange: Exchange,
-  visitor: HubVisitor,
-  checkRoom: () => Promise<void>,
-): Omit<HubCall, 'signal' | 'makeRoom'> {
-  return {
-    grant: visitor.grant,
-    seat() {
-      if (visitor.seat === undefined) throw NO_SEAT
-      return visitor.seat
-    },
-    async *input() {
-      await exchange.send('want')
-      for (let part = await exchange.receive(); part.kind !== 'end'; part = await exchange.receive()) {
-        await checkRoom()
-        if (part.kind === 'bytes') yield part.value as Uint8Array
-      }
-    },
-    send: item => exchange.sendItem(item),
-    tell: item => void exchange.sendItem(item).catch(() => {}),
+interface CallServices {
+  readonly ending: Cancellation
+  readonly budget: RequestBudget
+  readonly checkRoom: () => Promise<void>
+}
+
+/** Handlers destructure it, so its functions are fields. */
+class ServedCall implements HubCall {
+  readonly grant: HubGrant
+  readonly cancellation: Cancellation
+  readonly #exchange: Exchange
+  readonly #visitor: HubVisitor
+  readonly #services: CallServices
+
+  constructor(exchange: Exchange, visitor: HubVisitor, services: CallServices) {
+    this.grant = visitor.grant
+    this.cancellation = services.ending
+    this.#exchange = exchange
+    this.#visitor = visitor
+    this.#services = services
+  }
+
+  get signal(): AbortSignal {
+    return this.cancellation.signal
+  }
+
+  readonly seat: HubCall['seat'] = () => {
+    if (this.#visitor.seat === undefined) throw NO_SEAT
+    return this.#visitor.seat
+  }
+
+  readonly input: HubCall['input'] = () => this.#readInput()
+  readonly send: HubCall['send'] = item => this.#exchange.sendItem(item)
+  readonly tell: HubCall['tell'] = item => void this.#exchange.sendItem(item).catch(() => {})
+  readonly makeRoom: HubCall['makeRoom'] = bytes =>
+    this.#services.budget.admitResult(bytes, this.#exchange.cut.signal)
+
+  async *#readInput(): AsyncGenerator<Uint8Array, void, undefined> {
+    const exchange = this.#exchange
+    await exchange.send('want')
+    for (let part = await exchange.receive(); part.kind !== 'end'; part = await exchange.receive()) {
+      await this.#services.checkRoom()
+      if (part.kind === 'bytes') yield part.value as Uint8Array
+    }
   }
 }
 

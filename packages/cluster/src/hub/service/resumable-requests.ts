@@ -1,4 +1,4 @@
-import { codeOf, ConclaveError, type Clock, type Timer } from '@conclave/core'
+import { Cancellation, codeOf, ConclaveError, YoungMap, type Clock, type Timer } from '@conclave/core'
 
 /**
  * How long a request waits for its application after their tunnel has ended. An application that has only gone silent may be
@@ -8,31 +8,31 @@ export const RESUME_MS = { closed: 15_000, silent: 60_000 }
 
 interface Run {
   readonly result: Promise<unknown>
-  readonly aborter: AbortController
-  /** The signal of the stream that asked last. */
-  asker: AbortSignal
+  readonly aborter: Cancellation
+  /** The end of the stream that asked last. */
+  asker: Cancellation
   timer?: Timer | undefined
 }
 
 /** The requests that outlast their tunnel, so that an application gets the first answer on its next tunnel. */
 export class ResumableRequests {
   readonly #clock: Clock
-  readonly #runs = new Map<string, Run>()
+  readonly #runs = new YoungMap<string, Run>()
 
   constructor(clock: Clock) {
     this.#clock = clock
   }
 
   /** `asker` aborts when the stream ends. Its reason has a `cause` unless the application has closed the stream. */
-  run(key: string, asker: AbortSignal, work: (signal: AbortSignal) => Promise<unknown>): Promise<unknown> {
-    const aborter = new AbortController()
+  run(key: string, asker: Cancellation, work: (ending: Cancellation) => Promise<unknown>): Promise<unknown> {
+    const aborter = new Cancellation()
     this.#end(key, undefined)
-    this.#runs.set(key, { result: work(aborter.signal), aborter, asker })
+    this.#runs.set(key, { result: work(aborter), aborter, asker })
     return this.resume(key, asker)
   }
 
   /** Throws `ANSWER_LOST`. */
-  resume(key: string, asker: AbortSignal): Promise<unknown> {
+  resume(key: string, asker: Cancellation): Promise<unknown> {
     const run = this.#runs.get(key)
     if (run === undefined)
       throw new ConclaveError('the hub does not know the request', {
@@ -48,8 +48,7 @@ export class ResumableRequests {
       const waitMs = codeOf(reason.cause) === 'ETIMEDOUT' ? RESUME_MS.silent : RESUME_MS.closed
       run.timer = this.#clock.setTimer(waitMs, () => this.#end(key, reason), { unref: true })
     }
-    if (asker.aborted) onEnd()
-    else asker.addEventListener('abort', onEnd, { once: true })
+    asker.onAbort(onEnd)
     return run.result
   }
 

@@ -49,17 +49,26 @@ export function workHandlers(
       const results = parsedResultsOf(answer, jobId)
       return { results: results && encodeValue(results, 'results', 'rich'), isRetried: answer.isRetried }
     },
-    call({ signal, tell, makeRoom }, { task, input, attempts, usedAttempts, timeoutMs }) {
+    call({ cancellation, tell, makeRoom }, { task, input, attempts, usedAttempts, timeoutMs }) {
       const onPlace = usedAttempts === undefined ? undefined : tell
-      return cluster.callNode({ task, input, attempts, usedAttempts, timeoutMs, signal, onPlace, makeRoom })
+      return cluster.callNode({
+        task,
+        input,
+        attempts,
+        usedAttempts,
+        timeoutMs,
+        cancellation,
+        onPlace,
+        makeRoom,
+      })
     },
-    'call.adopt': ({ signal, makeRoom }, task, { callId, nodeId, attempt }, timeoutMs) =>
+    'call.adopt': ({ cancellation, makeRoom }, task, { callId, nodeId, attempt }, timeoutMs) =>
       cluster.callNode({
         task,
         input: '',
         attempts: 1,
         timeoutMs,
-        signal,
+        cancellation,
         makeRoom,
         adopts: { callId, nodeId, attempt },
       }),

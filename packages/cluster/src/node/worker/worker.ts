@@ -397,6 +397,7 @@ export class Worker {
     this.#count(outcomes, place)
     const assigned = outcomes.filter(({ attempt }) => attempt.spec.lane !== 'call')
     if (assigned.length > 0) assignments.onEnded(assigned)
-    for (const outcome of outcomes) if (outcome.attempt.spec.lane === 'call') this.calls.answer(outcome)
+    if (assigned.length < outcomes.length)
+      this.calls.answerAll(outcomes.filter(({ attempt }) => attempt.spec.lane === 'call'))
   }
 }

@@ -10,7 +10,7 @@ const collected = new FinalizationRegistry<readonly [FollowerGroup, Follower]>((
   group.remove(follower),
 )
 
-/** The result aborts with `source`, for as long as somebody holds the result. `source` may be a polyfill's. */
+/** The result aborts with `source`, for as long as somebody holds the result. `source` may be a polyfill's. @internal */
 export function followWeakly(source: AbortSignal): Cancellation {
   const cancellation = new Cancellation()
   if (!groups.has(source)) groups.set(source, new FollowerGroup(source))

@@ -1,6 +1,8 @@
 /**
  * A cheap `AbortController`. Most calls are never aborted, so it creates an `AbortSignal` only on demand.
  * It aborts with its parent, and keeps that parent alive.
+ *
+ * @internal
  */
 export class Cancellation {
   readonly #parent: Cancellation | undefined
