@@ -45,6 +45,19 @@ export const DEFAULT_OPTIONS: readonly DefaultOption[] = [
   },
   {
     since: '0.10',
+    // A client of `ZooKeeper.connect` may detach its session, which a short lease forbids.
+    calls: ['connectCluster', 'joinCluster'],
+    option: 'shortLease',
+    value: true,
+    condition: {
+      text: 'without `sessionTimeoutMs`',
+      holds: ({ sessionTimeoutMs }) => sessionTimeoutMs === undefined,
+    },
+    reason:
+      'On three hubs, the locks, leaderships and shards of a lost machine [move within 7 s](rules/sessions-and-watches.md#the-short-lease). A holder that is frozen for 6 s loses its session.',
+  },
+  {
+    since: '0.10',
     calls: ['service'],
     option: 'prefetch',
     value: true,

@@ -7,6 +7,7 @@ import { DEFAULTS_VERSIONS } from '../../../src/api/defaults/versions.ts'
 const PINNED = {
   '0.10': [
     'connectCluster, joinCluster, ZooKeeper.connect: shedLoad = true',
+    'connectCluster, joinCluster: shortLease = true, without `sessionTimeoutMs`',
     'service: prefetch = true',
     'service: transport = "http", without `fetch`',
     'service: preferReachable = true',
