@@ -19,14 +19,17 @@ export class Cancellation {
     else (parent.#children ??= new Set()).add(this)
   }
 
+  /** Like `AbortSignal.aborted`. */
   get isAborted(): boolean {
     return this.#isAborted
   }
 
+  /** `undefined` before the abort. */
   get reason(): unknown {
     return this.#reason
   }
 
+  /** The first use creates it. */
   get signal(): AbortSignal {
     this.#controller ??= new AbortController()
     if (this.#isAborted) this.#controller.abort(this.#reason)
@@ -39,6 +42,7 @@ export class Cancellation {
     if (this.#isAborted) listener(this.#reason)
   }
 
+  /** Only the first call counts. */
   abort(reason: unknown): void {
     if (this.#isAborted) return
     this.#isAborted = true
@@ -49,6 +53,7 @@ export class Cancellation {
     this.#listener?.(this.#reason)
   }
 
+  /** Throws the reason. */
   throwIfAborted(): void {
     if (this.#isAborted) throw this.#reason
   }
