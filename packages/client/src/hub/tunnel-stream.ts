@@ -13,9 +13,10 @@ export type Urgency = 'now' | 'microtask' | 'turn' | 'lazily'
 /** What a stream needs from its tunnel. */
 export interface StreamCarrier {
   readonly localAddress: string | undefined
-  sendData(bytes: Uint8Array, urgency: Urgency): void
+  /** With `isSoon`, the bytes may wait for a microtask. */
+  sendData(bytes: Uint8Array, isLazy: boolean, isSoon?: boolean): void
   sendCredit(bytes: number): void
-  sendClose(refusal: HubRefusal | undefined, urgency: Urgency): void
+  sendClose(refusal: HubRefusal | undefined, urgency?: Urgency): void
 }
 
 /** One of the byte streams of a tunnel. It has back-pressure of its own. @internal */
@@ -90,7 +91,7 @@ export class TunnelStream implements Connection {
 
   /** The other side gets the refusal as the error of its stream. */
   destroy(refusal?: HubRefusal): void {
-    if (this.#closed === undefined) this.#carrier?.sendClose(refusal, 'now')
+    if (this.#closed === undefined) this.#carrier?.sendClose(refusal)
     this.abort(undefined)
   }
 
@@ -155,7 +156,12 @@ export class TunnelStream implements Connection {
       else this.#unsent[0] = first.subarray(size)
       this.#credit -= size
       this.queuedBytes -= size
-      if (size > 0) this.#carrier!.sendData(size === first.length ? first : first.subarray(0, size), urgency)
+      if (size > 0)
+        this.#carrier!.sendData(
+          size === first.length ? first : first.subarray(0, size),
+          urgency === 'lazily',
+          urgency === 'microtask',
+        )
     }
     return this.#unsent.length === 0
   }

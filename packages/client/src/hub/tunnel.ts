@@ -130,7 +130,8 @@ export class Tunnel {
     this.#streams.set(id, stream)
     stream.bind({
       localAddress: this.#socket.localAddress,
-      sendData: (bytes, urgency) => this.#send(FrameType.data, id, bytes, urgency),
+      sendData: (bytes, isLazy, isSoon) =>
+        this.#send(FrameType.data, id, bytes, isLazy ? 'lazily' : isSoon ? 'microtask' : 'now'),
       sendCredit: bytes => {
         const payload = Buffer.allocUnsafe(4)
         payload.writeUInt32BE(bytes)
