@@ -1,13 +1,14 @@
-// Answers DNS queries for the names `server-N`, on port 53 of its host: `name-server.mjs ADDRESS...`.
+// Answers DNS queries for the names `server-N`, on port 53 of its host: `name-server.mjs FILE`. The JSON file lists their addresses.
 
 import { createSocket } from 'node:dgram'
+import { readFileSync } from 'node:fs'
 
 const HEADER_BYTES = 12
 const TYPE_A = 1
-const addresses = process.argv.slice(2)
 const socket = createSocket('udp4')
 
 socket.on('message', (query, client) => {
+  const addresses = JSON.parse(readFileSync(process.argv[2], 'utf8'))
   const typeAt = query.indexOf(0, HEADER_BYTES) + 1
   const address = addresses[/server-(\d)/.exec(query.toString('latin1', HEADER_BYTES, typeAt))?.[1]]
   const hasRecord = address !== undefined && query.readUInt16BE(typeAt) === TYPE_A

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { eventually, findZooKeeper, temporaryFolder, type TestProcess } from '@conclave/testing'
@@ -31,8 +31,9 @@ export class GuardedSite implements AsyncDisposable {
     this.#kind = kind
     this.#env = { ...env }
     writeFileSync(this.#path('resolv.conf'), `nameserver ${addressOf(CLIENT)}\n`)
+    this.publish(SERVERS.map(addressOf))
     const program = inRoot('bench/hub/name-server.mjs')
-    this.#nameServer = this.#start(CLIENT, [process.execPath, program, ...SERVERS.map(addressOf)])
+    this.#nameServer = this.#start(CLIENT, [process.execPath, program, this.#path('addresses')])
   }
 
   /** Makes each server's host drop the packets of connections that have been idle for a few seconds. Call it before `serve`. */
@@ -82,6 +83,27 @@ export class GuardedSite implements AsyncDisposable {
         ? [...CONCLAVE, ...hub, '--memory', '2GB']
         : ['bash', join(folder, 'run-server.sh'), java, '-Xmx256m', ...main],
     )
+  }
+
+  /** Lets DNS give these addresses for the three names. */
+  publish(addresses: readonly string[]): void {
+    writeFileSync(this.#path('addresses.new'), JSON.stringify(addresses))
+    renameSync(this.#path('addresses.new'), this.#path('addresses'))
+  }
+
+  /** Starts a stopped host with another address, and does not tell DNS. */
+  startAt(host: number, address: string): void {
+    this.#hosts.reset(host, address)
+    this.start(host)
+  }
+
+  async isReady(host: number): Promise<boolean> {
+    const ask = "fetch('http://127.0.0.1:7000/readyz').then(({ ok }) => ok, () => false).then(console.log)"
+    return (await this.#run(host, [process.execPath, '-e', ask])).includes('true')
+  }
+
+  logOf(host: number): string {
+    return this.#servers[host]!.stderr
   }
 
   silenceDns(): void {

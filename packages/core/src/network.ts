@@ -88,6 +88,8 @@ export interface Connection {
   readonly remote: Endpoint
   /** The address of this host that the connection uses. Absent before it is established, and for Unix domain sockets. */
   readonly localAddress?: string | undefined
+  /** The address to which the name in `remote` has led, while the connection is established. @internal */
+  readonly remoteAddress?: string | undefined
   /** The peer's identity, if it has shown a valid certificate over TLS. */
   readonly peer?: PeerIdentity | undefined
   /** Whether the connection uses TLS. Default: `false`. */

@@ -39,7 +39,7 @@ function hubs(count = 3, faults: Faults[] = []) {
   let [healths, nowMs] = [[] as Health[], 0]
   const peerOf = (from: number, name: string, report: HealthReport | undefined): PeerFacts => {
     const { isDown, isOld, clockMs = 0 } = faults[names.indexOf(name)] ?? {}
-    const told = { report, aheadMs: clockMs - (faults[from]?.clockMs ?? 0) }
+    const told = { report, reaches: 'self' as const, aheadMs: clockMs - (faults[from]?.clockMs ?? 0) }
     const answer = isDown ? { failure: `the hub ${name} does not answer` } : isOld ? {} : told
     return { name, nodeId: `hub@${name}`, ...answer, ...faults[from]?.sees?.[name] }
   }
@@ -321,6 +321,46 @@ test.each([
   const { pass, logs } = hubs(3, [{}, {}, { ...fault, phase: 'starting', hasQuorum: false }])
   expect(pass(6)[2]!.state).toBe('starting')
   expect(logs[2]).toEqual([cause])
+})
+
+describe('health - a hub that has just started', () => {
+  const UNREACHED: Faults = { sees: { a: { reaches: 'nobody' } } }
+
+  test.each<[string, Faults]>([
+    ['one peer has its old address', UNREACHED],
+    ['its old address leads to another hub', { sees: { a: { reaches: undefined } } }],
+    ['it has the old address of a peer', { sees: { a: { failure: 'no answer', answersThird: true } } }],
+  ])('is not ready while %s', (_, fault) => {
+    const { pass, faults, logs } = hubs(3, [{}, {}, fault])
+    const healths = pass(100)
+    expect(statesOf(healths)).toEqual(['serving', 'serving', 'starting'])
+    expect(healths.map(({ view }) => view.survivesLoss)).toEqual([false, false, false])
+    expect(logs[2]!.filter(line => line.endsWith('in both directions with a'))).toHaveLength(1)
+    faults[2] = {}
+    expect([pass(2)[2]!.state, pass(1)[2]!.state]).toEqual(['starting', 'serving'])
+  })
+
+  test('still waits after a lost quorum', () => {
+    const { pass, faults } = hubs(3, [{}, {}, { ...UNREACHED, hasQuorum: false }])
+    faults[2] = UNREACHED
+    expect(pass(60)[2]!.state).toBe('starting')
+  })
+
+  test('waits for two minutes at most', () => {
+    const { pass, logs } = hubs(3, [{}, {}, UNREACHED])
+    expect([pass(118)[2]!.state, pass(1)[2]!.state]).toEqual(['starting', 'serving'])
+    expect(logs[2]).toContainEqual(expect.stringContaining('stops waiting'))
+  })
+
+  test('does not wait for a peer that is down', () => {
+    expect(hubs(3, [{}, { isDown: true }, {}]).pass(1)[2]!.state).toBe('serving')
+  })
+
+  test('stays ready once it has been ready', () => {
+    const { pass, faults } = hubs()
+    faults[2] = UNREACHED
+    expect(pass(60)[2]!.state).toBe('serving')
+  })
 })
 
 describe('health - beside hubs of 0.5.0', () => {

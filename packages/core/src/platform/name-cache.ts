@@ -19,6 +19,7 @@ export class NameCache {
   /** The oldest answer is first. */
   readonly #known = new Map<string, Addresses>()
   readonly #inFlight = new Map<string, Promise<Addresses>>()
+  readonly #pins = new Map<string, { readonly address: string; readonly untilMs: number }>()
 
   constructor(resolve: (host: string) => Promise<Addresses>, clock: Clock) {
     this.#resolve = resolve
@@ -33,6 +34,12 @@ export class NameCache {
     this.#known.delete(host)
     this.#known.set(host, addresses)
     if (this.#known.size > MAX_NAMES) this.#known.delete(this.#known.keys().next().value!)
+  }
+
+  /** For this time, ignores each answer that lacks the address. Use it for a few names, whose hosts have just answered there. */
+  pin(host: string, address: string, forMs: number): void {
+    this.#pins.set(host, { address, untilMs: this.#clock.nowMs() + forMs })
+    if (this.peek(host)?.includes(address) !== true) this.remember(host, [address])
   }
 
   lookup(host: string): Promise<Addresses> {
@@ -55,10 +62,13 @@ export class NameCache {
     }
     const timer = known && this.#clock.setTimer(PATIENCE_MS, fallBack)
     try {
-      const found = await this.#resolve(host)
+      const answer = await this.#resolve(host)
+      const found = this.#overrule(host, answer) ?? answer
       this.remember(host, found)
       resolve(found)
     } catch (error) {
+      const pinned = this.#overrule(host, [])
+      if (pinned !== undefined) return resolve(pinned)
       // Some resolvers report their timeout as an unknown name.
       if (known !== undefined && (isLate || codeOf(error) !== 'ENOTFOUND')) return fallBack()
       this.#known.delete(host)
@@ -67,5 +77,13 @@ export class NameCache {
       timer?.cancel()
       this.#inFlight.delete(host)
     }
+  }
+
+  /** Returns the addresses that replace an answer which contradicts a pin. */
+  #overrule(host: string, answer: Addresses): Addresses | undefined {
+    const pin = this.#pins.get(host)
+    if (pin === undefined || this.#clock.nowMs() >= pin.untilMs || answer.includes(pin.address))
+      return undefined
+    return this.peek(host) ?? [pin.address]
   }
 }

@@ -25,6 +25,10 @@ export class SocketConnection implements Connection {
     return this.#socket.localAddress
   }
 
+  get remoteAddress(): string | undefined {
+    return this.#socket.remoteAddress
+  }
+
   get isSecure(): boolean {
     return isSecure(this.#socket)
   }

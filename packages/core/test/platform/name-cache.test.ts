@@ -50,3 +50,21 @@ test('name cache - an unknown name waits for the resolver, and gets its error', 
   asked[0]!.reject(failure('EAI_AGAIN'))
   await expect(found).rejects.toThrow('EAI_AGAIN')
 })
+
+test.each([
+  [['10.0.0.1'], 999, ['10.0.0.2']],
+  ['ENOTFOUND', 999, ['10.0.0.2']],
+  [['fd00::2', '10.0.0.2'], 999, ['fd00::2', '10.0.0.2']],
+  [['10.0.0.1'], 1_000, ['10.0.0.1']],
+])(
+  'name cache - with a pin for a second, the answer %j after %i ms gives %j',
+  async (answer, afterMs, left) => {
+    const { clock, asked, names } = scene()
+    names.pin('hub', '10.0.0.2', 1_000)
+    await clock.advance(afterMs)
+    const found = names.lookup('hub')
+    if (typeof answer === 'string') asked[0]!.reject(failure(answer))
+    else asked[0]!.resolve(answer)
+    expect([await found, names.peek('hub')]).toEqual([left, left])
+  },
+)

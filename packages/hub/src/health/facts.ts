@@ -22,6 +22,8 @@ export interface HealthReport {
   readonly doubtsServer?: boolean | undefined
   /** Whether its disk stays slow, or hangs. */
   readonly hasSlowDisk?: boolean | undefined
+  /** Whether the hub has just started, and waits at the `StartGate`. */
+  readonly isGated?: boolean | undefined
 }
 
 /** Another hub, as of the last question to it. */
@@ -50,6 +52,8 @@ export interface PeerFacts {
   readonly aheadMs?: number | undefined
   /** Who answers that peer at this hub's address. */
   readonly reaches?: 'self' | 'another' | 'nobody' | undefined
+  /** Whether the third hub gets an answer from that peer. */
+  readonly answersThird?: boolean | undefined
 }
 
 /** A hub's own Apache ZooKeeper. */

@@ -7,6 +7,7 @@ import type { Facts, HealthReport } from './facts.ts'
 import { viewOf } from './hubs-view.ts'
 import { Harm, isDiskSlow, problemsOf, type Problem } from './problems.ts'
 import { Resignation, type ResignationReason } from './resignation.ts'
+import { StartGate } from './start-gate.ts'
 
 /** How long another hub must stay better off. In that time, it notices and reports a fault that it shares. */
 export const HOLD_MS = {
@@ -41,6 +42,7 @@ export interface HealthStep {
 
 export class HealthMachine {
   readonly #resignation = new Resignation()
+  readonly #gate = new StartGate()
   /** Since when each problem, and each reason to send applications away, has lasted. */
   #sinceMs = new Map<string, number>()
   #problems: readonly Problem[] = []
@@ -65,7 +67,11 @@ export class HealthMachine {
     const refuge = refugeOf(facts, harm)
     const isHeld =
       refuge !== undefined && this.#state === 'serving' && !hasLasted(`to ${refuge.key}`, refuge.holdMs)
-    const state = this.#nextState(facts, refuge !== undefined && !isHeld, isSettled)
+    const { isClosed, warning } = this.#gate.step(facts, nowMs)
+    const next = this.#nextState(facts, refuge !== undefined && !isHeld, isSettled)
+    const isGated = isClosed && next === 'serving'
+    const state = isGated ? 'starting' : next
+    if (state === 'serving') this.#gate.pass()
     const report: HealthReport = {
       state,
       harm: state === 'starting' || facts.phase !== 'open' ? harm | Harm.out : harm,
@@ -80,9 +86,12 @@ export class HealthMachine {
       doubtsCopies: facts.node?.copies && facts.node.copies.singles !== 0,
       doubtsServer: facts.server?.isTested === false || problems.some(({ key }) => key === 'server'),
       hasSlowDisk: isDiskSlow(facts),
+      isGated,
     }
     const view = viewOf(facts, report)
     const lines = facts.phase === 'stopping' ? [] : this.#linesOf(problems, state, view)
+    if (warning !== undefined)
+      lines.push({ level: 'warn', message: warning.message, fields: { remedy: warning.remedy } })
     const reason = this.#resignation.step(facts, harm, nowMs)
     if (reason !== undefined) lines.push(resignationLine(reason, facts))
     this.#problems = problems

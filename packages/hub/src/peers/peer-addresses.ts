@@ -5,13 +5,33 @@ import { existsSync, readFileSync } from 'node:fs'
 import { isIP } from 'node:net'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
-import { nodeNames } from '@conclave/core'
+import { nodeClock, nodeNames } from '@conclave/core'
+import { MAX_DNS_LAG_MS } from '../health/start-gate.ts'
 import type { PeerFolder } from './peer-folder.ts'
 import type { Peer } from './peer-list.ts'
 
 export const HOSTS_FILE = 'hosts'
 /** The lines from here on are no answers of the resolver. */
 const OWN_NAMES = '# Java also asks for these names.\n'
+/** How long one answer of a peer outranks the resolver. It outlasts a few missed answers. */
+const PIN_MS = 10_000
+
+/**
+ * Keeps this process and Java from returning to an address that a peer has left. DNS caches expire at different times, so
+ * the old address, or none, can follow the new address.
+ */
+export class AddressPins {
+  /** Since when this run of each peer has answered at this address. */
+  readonly #arrivals = new Map<Peer, { readonly key: string; readonly atMs: number }>()
+
+  onAnswer(peer: Peer, instance: string | undefined, address: string): void {
+    const [key, nowMs] = [`${instance} ${address}`, nodeClock.nowMs()]
+    if (this.#arrivals.get(peer)?.key !== key) this.#arrivals.set(peer, { key, atMs: nowMs })
+    // After the lag, the resolver decides again, so that an operator can point the name at another machine.
+    if (isIP(peer.host) === 0 && nowMs < this.#arrivals.get(peer)!.atMs + MAX_DNS_LAG_MS)
+      nodeNames.pin(peer.host, address, PIN_MS)
+  }
+}
 
 /** Lets this process fall back on the addresses that the peers had in the hub's last run. */
 export function recallAddresses(folder: PeerFolder, peers: readonly Peer[]): void {

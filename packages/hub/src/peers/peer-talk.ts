@@ -36,17 +36,27 @@ export interface PeerReport extends PeerState {
 /** Hubs of 0.5.0 omit these fields. */
 interface Extras {
   /** Tells this process from another with the same name. */
-  readonly instance?: string
+  readonly instance?: string | undefined
   readonly wallMs?: number
   readonly health?: HealthReport | undefined
   /** Why this hub does not begin the cluster, although its peers are ready. */
   readonly obstacle?: string | undefined
   /** By the name of each peer: the instance that has answered last, or `null` for no answer. */
-  readonly reached?: Readonly<Record<string, string | null>>
+  readonly reached?: Readonly<Record<string, string | null>> | undefined
 }
 
-export type PeerAnswer = { readonly seen: Seen } & Pick<Extras, 'obstacle'> &
+export type PeerAnswer = {
+  readonly seen: Seen
+  /** Where the peer has given a usable answer. */
+  readonly address?: string | undefined
+} & Pick<Extras, 'obstacle' | 'instance' | 'reached'> &
   Pick<PeerFacts, 'report' | 'aheadMs' | 'reaches' | 'isUnresolved' | 'lastFailure'>
+
+interface Reading {
+  readonly answer: unknown
+  readonly error: Error | undefined
+  readonly address: string | undefined
+}
 
 /** Tells the state of this hub to every client with the secret, and asks the other hubs for theirs. */
 export class PeerTalk {
@@ -89,7 +99,7 @@ export class PeerTalk {
 
   async ask(peer: Peer): Promise<PeerAnswer> {
     const askedAtMs = nodeClock.wallMs()
-    const { answer, error } = await this.#read(peer)
+    const { answer, error, address } = await this.#read(peer)
     const seen = this.#judge(peer, answer, error)
     const { instance, wallMs, health, obstacle, reached }: Extras =
       seen.problem === undefined ? (answer as Extras) : {}
@@ -100,6 +110,9 @@ export class PeerTalk {
     const other = reached?.[this.self.name]
     return {
       seen,
+      address: seen.problem === undefined ? address : undefined,
+      instance,
+      reached,
       report: health,
       obstacle,
       isUnresolved: UNRESOLVED.has(codeOf(error)),
@@ -179,22 +192,21 @@ export class PeerTalk {
     return { id, name, data, isSeed, hasBackup, mayFound: answer['mayFound'] !== false }
   }
 
-  #read(
-    peer: Peer,
-    message?: string,
-  ): Promise<{ readonly answer: unknown; readonly error: Error | undefined }> {
+  #read(peer: Peer, message?: string): Promise<Reading> {
     return new Promise(resolve => {
       const connection = this.#network.connect({ host: peer.host, port: portOf(peer, 'state') })
       const timer = nodeClock.setTimer(ANSWER_MS, () => connection.destroy())
       const chunks: Buffer[] = []
+      let address: string | undefined
       connection.start({
         onConnect() {
+          address = connection.remoteAddress
           if (message !== undefined) connection.write(Buffer.from(message))
         },
         onData: bytes => void chunks.push(bytes),
         onClose(error) {
           timer.cancel()
-          resolve({ answer: parseJson(Buffer.concat(chunks)), error })
+          resolve({ answer: parseJson(Buffer.concat(chunks)), error, address })
         },
       })
     })

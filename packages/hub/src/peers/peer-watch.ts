@@ -2,8 +2,9 @@ import { nodeClock, sleep, type Endpoint, type Network } from '@conclave/core'
 import type { HealthReport, HubPeers, PeerFacts, ServerFacts } from '../health/facts.ts'
 import { electionEndpointOf } from './election-links.ts'
 import type { Seen } from './founding.ts'
+import { AddressPins } from './peer-addresses.ts'
 import { nodeIdOf, portOf, type Peer } from './peer-list.ts'
-import type { PeerTalk } from './peer-talk.ts'
+import type { PeerAnswer, PeerTalk } from './peer-talk.ts'
 import { knock, testElectionPort, type KnockResult } from './port-tests.ts'
 
 const ROUND_MS = 1_000
@@ -32,6 +33,9 @@ export class PeerWatch implements HubPeers {
   readonly #openAtMs = new Map<Peer, number>()
   /** The last handshake with the server of each peer that has answered ever since. */
   readonly #handshakes = new Map<Peer, { readonly atMs: number; readonly failure: string | undefined }>()
+  /** Whom each peer reaches, as of its last answer. */
+  readonly #reached = new Map<Peer, PeerAnswer['reached']>()
+  readonly #pins = new AddressPins()
   readonly #own: OwnServer
 
   constructor(talk: PeerTalk, own: OwnServer) {
@@ -44,6 +48,7 @@ export class PeerWatch implements HubPeers {
     return [...this.#facts].map(([peer, facts]) => ({
       ...facts,
       ...this.#ports.get(peer),
+      answersThird: [...this.#reached.values()].some(reached => typeof reached?.[peer.name] === 'string'),
       isUntested: !this.#handshakes.has(peer),
       handshakeFailure: this.#handshakes.get(peer)?.failure,
     }))
@@ -78,7 +83,9 @@ export class PeerWatch implements HubPeers {
   }
 
   async #ask(peer: Peer): Promise<Seen> {
-    const { seen, ...facts } = await this.#talk.ask(peer)
+    const { seen, address, instance, reached, ...facts } = await this.#talk.ask(peer)
+    if (address !== undefined) this.#pins.onAnswer(peer, instance, address)
+    this.#reached.set(peer, reached)
     const failure = seen.problem && (seen.refusal?.message ?? `the hub ${peer.name} ${seen.problem}`)
     const isMismatch = seen.problem !== undefined && seen.isMismatch
     const isEmpty = seen.problem === undefined && seen.data !== 'shared'

@@ -22,6 +22,8 @@ export function judgeStart(
   const self = own.seen
   if (self.problem !== undefined) return { type: 'starting' }
   if (own.report?.state === 'serving') return { type: 'serving' }
+  // That wait ends by itself, so it must not fail an installation.
+  if (own.report?.isGated === true) return { type: 'starting' }
   const seen = others.map(each => each.seen)
   const absent = seen.filter(({ problem }) => problem !== undefined).map(({ name }) => name)
   const hasPartner =

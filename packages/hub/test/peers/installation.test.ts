@@ -60,3 +60,12 @@ test.each([
   const [own, ...others] = hubs.split(' ').map(answerOf)
   expect(JSON.stringify(judgeStart(own, others, hasSeenBoth))).toContain(verdict)
 })
+
+test('installation - a hub that waits for DNS is no obstacle', () => {
+  const [own, ...others] = ['shared', 'shared!', 'shared!'].map(answerOf)
+  const problems = [{ check: 'identity', cause: 'the other hubs do not reach this machine', remedy: 'wait' }]
+  const judge = (isGated: boolean) =>
+    judgeStart(Object.assign({}, own, { report: { state: 'starting', problems, isGated } }), others, true)
+  expect(judge(false)).toMatchObject({ obstacle: expect.stringContaining('do not reach') })
+  expect(judge(true)).toEqual({ type: 'starting' })
+})
