@@ -89,10 +89,9 @@ export const PROGRAMS = {
   rabbitmq: { conda: ['rabbitmq-server'] },
   redis: { debian: ['redis-server'], isForTests: true },
   seaweedfs: { conda: ['seaweedfs'], isForTests: true },
-  'socket-io': {
-    npm: ['socket.io@4.8.4', 'socket.io-adapter@2.5.9', 'socket.io-client@4.8.4'],
-    isForTests: true,
-  },
+  'socket-io': { npm: ['socket.io@4.8.4', 'socket.io-client@4.8.4'], isForTests: true },
+  // This release never calls an adapter's `init`.
+  'socket-io-4-8-1': { npm: ['socket.io@4.8.1', 'socket.io-client@4.8.1'], isForTests: true },
   spin: { debian: ['spin'], isForTests: true },
   temporal: { conda: ['temporalio-cli'] },
   traefik: { conda: ['traefik'], isForTests: true },

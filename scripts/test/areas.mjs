@@ -8,8 +8,8 @@
 export const AREAS = {
   server: `packages/{core,protocol,server}/ bench/{server,soak}/ test/server/ test/conclave/{server-,damage,zk}`,
   client: `packages/{core,protocol,client}/ bench/client/ test/client/ test/hub/{keep-trying,outages,shed-load}`,
-  recipes: `packages/recipes/ packages/conclave/src/{recipes,cli/guard}/ bench/{recipes,topics}/
-    test/recipes/ test/conclave/{config,guard,lock-} test/hub/topic`,
+  recipes: `packages/recipes/ packages/conclave/src/{recipes,api/socket-io,cli/guard}/ bench/{recipes,topics}/
+    test/recipes/ test/conclave/{config,guard,lock-,socket-io/} test/hub/topic`,
   launcher: `packages/launcher/{,src/ensemble/} test/conclave/{apache,company,embedded,ensemble,full-disk,install,one-owner,secured,stand-in}
     test/deploy/secure-ensemble/`,
   nodes: `packages/cluster/src/{base,calls,connect,dispatch,jobs,node,partitions,run}/ packages/conclave/src/api/ bench/cluster/

@@ -20,8 +20,7 @@ test(
     cpSync(join(root, 'examples/chat'), folder, { recursive: true })
     mkdirSync(join(folder, 'node_modules'))
     symlinkSync(join(root, 'packages/conclave'), join(folder, 'node_modules/conclave'))
-    for (const name of ['socket.io', 'socket.io-adapter'])
-      symlinkSync(join(folderOf('socket-io'), 'node_modules', name), join(folder, 'node_modules', name))
+    symlinkSync(join(folderOf('socket-io'), 'node_modules/socket.io'), join(folder, 'node_modules/socket.io'))
     const [, command] = /^conclave (up.*)/m.exec(readFileSync(join(folder, 'README.md'), 'utf8'))!
     const env = { CONCLAVE_CONNECT: await scene.hub.addSecret({ name: 'ops', scope: 'operate' }) }
     await using _agent = start(command.replace('3000', String(port)).split(' '), env, folder)

@@ -97,7 +97,7 @@ test('install - a name has one value, whatever the entry point and the kind of i
 })
 
 const COMMONJS_PROGRAM = `
-${TOPICS.map(topic => `export * as ${topic} from 'conclave/${topic}'`).join('\n')}
+${TOPICS.map(topic => `export * as ${topic.replace('.', '_')} from 'conclave/${topic}'`).join('\n')}
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { ConclaveError, joinCluster } from 'conclave'
