@@ -81,6 +81,7 @@ for (const tag of ['socket-io', 'socket-io-4-8-1'])
         code: 'TIMEOUT',
         message: 'timeout reached: only 1 responses received out of 2',
       })
+      expect(io.sockets.adapter.requests.size).toBe(0)
     })
 
     test('socket.io - servers without a dynamic namespace answer for it', async () => {

@@ -14,6 +14,10 @@ export type AdapterClass = new (namespace: Namespace) => Adapter
 /** Extends Socket.IO's in-memory adapter. Each call acts on the local clients at once, and never waits for the hub. */
 export function adapterClassOf(MemoryAdapter: AdapterClass, link: ServerLink): AdapterClass {
   return class ConclaveAdapter extends MemoryAdapter {
+    // Socket.IO's common test suite for adapters looks for leaked requests under these two names.
+    readonly requests = link.requests
+    readonly ackRequests = link.requests
+
     // Socket.IO 4.8.1 never calls `init`, so the constructor does the work.
     constructor(namespace: Namespace) {
       super(namespace)

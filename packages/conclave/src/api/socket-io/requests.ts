@@ -36,6 +36,10 @@ export class Requests {
     this.#clock = clock
   }
 
+  get size(): number {
+    return this.#pending.size
+  }
+
   /** Resolves when the pending requests have ended. */
   get ended(): Promise<unknown> {
     return Promise.allSettled([...this.#pending.values()].map(({ done }) => done))

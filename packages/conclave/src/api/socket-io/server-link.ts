@@ -48,6 +48,10 @@ export class ServerLink {
     return this.#zk.state === 'connected' ? this.#admitting.promise : Promise.resolve()
   }
 
+  get requests(): { readonly size: number } {
+    return this.#requests
+  }
+
   get isClosed(): boolean {
     return this.#adapters.size === 0
   }
