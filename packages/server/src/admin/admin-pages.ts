@@ -1,4 +1,4 @@
-import { forHtml, type Listener, type Logger } from '@conclave/core'
+import { forHtml, type Listener, type Logger, Turns } from '@conclave/core'
 import { COMMANDS, commandPage } from './admin-commands.ts'
 import { isOwnName } from './browser-guard.ts'
 import {
@@ -18,7 +18,6 @@ import {
 } from './page-server.ts'
 import type { ServerFacts } from './server-facts.ts'
 import { inSlices } from './text-slices.ts'
-import { Turns } from './turns.ts'
 
 /** Where pages are served over HTTP. */
 export interface PageOptions {

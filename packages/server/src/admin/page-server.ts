@@ -9,11 +9,11 @@ import {
   type Endpoint,
   type Listener,
   type Logger,
+  Turns,
 } from '@conclave/core'
 import { isFromWebPage, type BrowserHeaders } from './browser-guard.ts'
 import { jsonParts } from './json-parts.ts'
 import { inSlices } from './text-slices.ts'
-import { Turns } from './turns.ts'
 
 export interface PageRequest {
   readonly method: 'GET' | 'HEAD' | 'POST'

@@ -1,9 +1,8 @@
-import { codeOf, type Clock, type Disk } from '@conclave/core'
+import { codeOf, type Clock, type Disk, type Turns } from '@conclave/core'
 import type { ClientConnection } from '../net/client-connection.ts'
 import type { ServerState } from '../server-state.ts'
 import type { DataFolder } from '../storage/data-folder.ts'
 import type { ServerStats } from './server-stats.ts'
-import type { Turns } from './turns.ts'
 
 /**
  * The version that clients see, in the format that they parse. The number is the Apache release whose

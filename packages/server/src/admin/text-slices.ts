@@ -1,4 +1,4 @@
-import type { Turns } from './turns.ts'
+import type { Turns } from '@conclave/core'
 
 /** Creating this many characters takes well below a millisecond. */
 const SLICE_LENGTH = 16 << 10

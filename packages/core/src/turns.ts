@@ -1,9 +1,10 @@
-import { onNextTurn } from '@conclave/core'
+import { onNextTurn } from './platform/node-clock.ts'
 
-/** Lets one waiter continue in each turn of the event loop, in the order of their arrival. */
+/** Lets one waiter continue in each turn of the event loop, in the order of their arrival. I/O and timers run in between. @internal */
 export class Turns {
   readonly #waiting = new Set<() => void>()
 
+  /** Resolves in the caller's own turn. */
   next(): Promise<void> {
     return new Promise(resolve => {
       this.#waiting.add(resolve)
