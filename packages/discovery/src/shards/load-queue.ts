@@ -1,4 +1,4 @@
-import { deferred, MachineRunner, type Clock } from '@conclave/core'
+import { deferred, MachineRunner, Turns, type Clock } from '@conclave/core'
 import { LoadQueueMachine, type LoadQueueEffect, type LoadQueueEvent } from './load-queue-machine.ts'
 
 /** One load in a `LoadQueue`. */
@@ -20,8 +20,10 @@ export class LoadQueue {
 
   constructor(clock: Clock, limit: number | undefined) {
     this.#machine = new LoadQueueMachine(limit)
+    // One load starts per turn, because loads that compute would otherwise block requests and timers until the last one ends.
+    const turns = new Turns()
     this.#runner = new MachineRunner(this.#machine, clock, {
-      run: ({ id: start }) => start(),
+      run: ({ id: start }) => void turns.next().then(start),
       wakeEvent: () => ({ type: 'wake' }),
     })
   }

@@ -1,5 +1,5 @@
 import { shutdownOf, type ZooKeeper } from '@conclave/client'
-import { deferred, warnAloud } from '@conclave/core'
+import { deferred, Turns, warnAloud } from '@conclave/core'
 import type { Lease } from '@conclave/recipes'
 import { messageWithCause } from '../fetch-failure.ts'
 import type { Term } from '../service/term.ts'
@@ -10,6 +10,8 @@ export class Unloader<State> {
   readonly #zk: ZooKeeper
   readonly #unload: ShardOptions<State>['unload']
   readonly #drainTimeoutMs: number
+  /** Many shards can end at once, and each unload may compute. */
+  readonly #turns = new Turns()
   /** The shard of each state that is not unloaded yet. */
   readonly #pending = new Map<Promise<void>, number>()
 
@@ -36,6 +38,7 @@ export class Unloader<State> {
   async #run(term: Term<Lease>, owned: OwnedShard<State>): Promise<void> {
     await new Promise<void>(resolve => term.onEnd(resolve))
     await this.#finishesInTime(term.untilIdle())
+    await this.#turns.next()
     const warn = (message: string, reason?: string): void =>
       warnAloud(shutdownOf(this.#zk).settings.logger, message, { path: term.path, reason })
     const unloading = (async () => this.#unload!(owned))().catch((error: unknown) =>

@@ -1,5 +1,13 @@
 import { checkDuration, type Watcher, type ZooKeeper } from '@conclave/client'
-import { checkOptions, Lifecycle, orAborted, sleep, TypedEmitter, type OptionNames } from '@conclave/core'
+import {
+  checkOptions,
+  Lifecycle,
+  orAborted,
+  sleep,
+  Turns,
+  TypedEmitter,
+  type OptionNames,
+} from '@conclave/core'
 import { childPath } from '@conclave/protocol'
 import { follow } from '../follow.ts'
 import type { Lease } from '../lease.ts'
@@ -72,12 +80,14 @@ export class Partitioner implements AsyncDisposable {
     checkOptions('Partitioner', options, OPTIONS)
     checkDuration('drainTimeoutMs', options.drainTimeoutMs)
     const name = options.member ?? uniqueMemberName(zk)
+    const turns = new Turns()
     this.#zk = zk
     this.#path = path
     this.#partitions = options.partitions
     this.#member = new PartitionMember(zk, path, {
       name,
-      work: owned => options.work(owned),
+      // One function starts per turn, because each may compute before its first `await`.
+      work: owned => turns.next().then(() => owned.signal.aborted || options.work(owned)),
       drainTimeoutMs: options.drainTimeoutMs,
       onFailed: failure => this.#events.emit('failed', failure),
       onRefused: error => this.#events.emit('refused', error),

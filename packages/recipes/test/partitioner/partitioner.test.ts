@@ -83,6 +83,19 @@ describe('partitioner', () => {
     expect(holders()).toEqual(Array(PARTITIONS).fill(1))
   })
 
+  test('many partitions arrive - each function starts in its own turn of the event loop', async () => {
+    const turns = new Set<number>()
+    let turn = 0
+    let counter = setImmediate(function count() {
+      turn++
+      counter = setImmediate(count)
+    })
+    await join(() => turns.add(turn))
+    for (let step = 0; step < 10; step++) await simulated.clock.advance(200)
+    clearImmediate(counter)
+    expect(turns.size).toBe(PARTITIONS)
+  })
+
   test('a partition moves - the next owner waits until the last one has finished', async () => {
     const slow = ({ signal }: OwnedPartition): Promise<void> =>
       new Promise(resolve =>
