@@ -9,6 +9,7 @@ import * as encoding from 'lib0/encoding'
 import pg from 'pg'
 import { WebSocketServer } from 'ws'
 import * as Y from 'yjs'
+import { AWARENESS, Presence } from './presence.js'
 
 const db = new pg.Pool({ connectionString: process.env.DATABASE_URL }).on('error', console.error)
 await db.query(`SELECT pg_advisory_xact_lock(hashtext('documents'));
@@ -19,7 +20,8 @@ const CLAIM = `INSERT INTO shards VALUES ($1, $2) ON CONFLICT (shard) DO UPDATE 
 const SAVE = `INSERT INTO edits (shard, name, data) SELECT shard, $3, $4 FROM shards WHERE shard = $1 AND token = $2 FOR SHARE`
 
 const roomOf = (rooms, name) =>
-  rooms.get(name) ?? rooms.set(name, { doc: new Y.Doc(), clients: new Set() }).get(name)
+  rooms.get(name) ??
+  rooms.set(name, { doc: new Y.Doc(), clients: new Set(), presence: new Presence() }).get(name)
 
 async function load({ shard, fencingToken }) {
   await db.query(CLAIM, [shard, fencingToken])
@@ -36,7 +38,7 @@ const shards = documents.shards(64, load, {
 })
 
 // These numbers are the message types of y-websocket.
-const [SYNC, AWARENESS, ASK, ANSWER, UPDATE] = [0, 1, 0, 1, 2]
+const [SYNC, ASK, ANSWER, UPDATE] = [0, 0, 1, 2]
 const syncMessage = (type, data) =>
   encoding.encode(encoder => {
     encoding.writeUint8Array(encoder, Uint8Array.of(SYNC, type))
@@ -44,9 +46,8 @@ const syncMessage = (type, data) =>
   })
 
 async function receive(client, name, message, { shard, state, fencingToken }) {
-  const { doc, clients } = roomOf(state, name)
-  const broadcast = bytes => clients.forEach(each => each.send(bytes))
-  if (message[0] === AWARENESS) return broadcast(message)
+  const { doc, clients, presence } = roomOf(state, name)
+  if (message[0] === AWARENESS) return presence.receive(client, message)
   if (message[0] !== SYNC) return
   const data = decoding.readVarUint8Array(decoding.createDecoder(message.subarray(2)))
   if (message[1] === ASK) return client.send(syncMessage(ANSWER, Y.encodeStateAsUpdate(doc, data)))
@@ -56,11 +57,12 @@ async function receive(client, name, message, { shard, state, fencingToken }) {
   const { rowCount } = await db.query(SAVE, [shard, fencingToken, name, data])
   if (rowCount === 0) throw new Error(`shard ${shard} has a newer owner`)
   Y.applyUpdate(doc, data)
-  broadcast(syncMessage(UPDATE, data))
+  const update = syncMessage(UPDATE, data)
+  for (const each of clients) each.send(update)
 }
 
 function join(client, name, { state, moveSignal }) {
-  const { doc, clients } = roomOf(state, name)
+  const { doc, clients, presence } = roomOf(state, name)
   const onMove = addAbortListener(moveSignal, () => client.close(1012))
   clients.add(client.on('error', console.error))
   client.on('close', () => (clients.delete(client), onMove[Symbol.dispose]()))
@@ -74,6 +76,7 @@ function join(client, name, { state, moveSignal }) {
       })
   })
   client.send(syncMessage(ASK, Y.encodeStateVector(doc)))
+  presence.join(client)
 }
 
 // /edit/NAME works on any replica, which passes the bytes on. /own/NAME is the owner's route.
