@@ -1,12 +1,8 @@
 import { randomBytes } from 'node:crypto'
 import { cpSync, statSync } from 'node:fs'
-import { connect as dial, createServer } from 'node:net'
 import { join } from 'node:path'
-import { pipeline } from 'node:stream/promises'
-// oxlint-disable-next-line no-restricted-imports -- the delays are the injected faults, and wait for no result
-import { setTimeout as sleep } from 'node:timers/promises'
 import { deferred } from '@conclave/core'
-import { ApacheEnsemble, eventually, freePort, temporaryFolder } from '@conclave/testing'
+import { ApacheEnsemble, eventually, temporaryFolder } from '@conclave/testing'
 import { connectCluster } from 'conclave'
 import { testCluster } from 'conclave/testing'
 import { expect, onTestFinished, test } from 'vitest'
@@ -16,6 +12,7 @@ import { builtRelease, RELEASES, releaseTag } from '../../scripts/releases.mjs'
 import { root } from '../architecture/repository.ts'
 import { conclave, start } from './support/command.ts'
 import { hubScene } from './support/scene.ts'
+import { throttled } from './support/throttled.ts'
 
 const CI = { tags: ['ci'] }
 const JAVA = { tags: ['apache-zookeeper'], timeout: 300_000 }
@@ -161,22 +158,42 @@ test('topics - the command line and the metrics show messages and gaps', CI, asy
   expect(await conclave(['doctor'], env)).toMatchObject({ stdout: expect.not.stringContaining('/topics') })
 })
 
+test(
+  'topics - a stuck handler shows in the list, and clears isLive only under the new defaults',
+  { ...CI, timeout: 180_000 },
+  async () => {
+    await using scene = await hubScene()
+    const [connect, stall, subscriptions] = [
+      await scene.hub.addSecret({ name: 'lagging', scope: 'work' }),
+      deferred(),
+      [],
+    ]
+    const list = async (...flags) =>
+      (await conclave(['topics', ...flags], { CONCLAVE_CONNECT: connect })).stdout
+    await using old = await connectCluster({ connect, logger: { log() {} } })
+    await using cluster = await connectCluster({ connect, logger: { log() {} }, defaults: '0.10' })
+    for (const [each, maxLagMs] of [[old], [cluster], [cluster, Infinity]])
+      subscriptions.push(await each.topic('news').subscribe(() => stall.promise, { onMissed() {}, maxLagMs }))
+    await cluster.topic('news').publish(1)
+    await eventually(async () => expect(await list()).toMatch(/LAG +STUCK\nnews .* \d+ s +3$/), PATIENCE)
+    expect(subscriptions.map(({ isLive }) => isLive)).toEqual([true, false, true])
+    stall.resolve()
+    await eventually(
+      async () => expect(JSON.parse(await list('--json'))).toMatchObject([{ lagMs: 0, stuck: 0 }]),
+      PATIENCE,
+    )
+    expect(subscriptions[1].isLive).toBe(true)
+  },
+)
+
 test.each([Infinity, 2e6])(
   'topics - a held lock survives a flood of ten topics at %d bit/s',
   { timeout: 180_000 },
   async bitsPerSecond => {
     await using hub = await startHubProcess([], root)
-    const [url, port] = [new URL(hub.connectString), await freePort()]
-    async function* throttle(chunks) {
-      for await (const chunk of chunks) yield await sleep((8_000 * chunk.length) / bitsPerSecond, chunk)
-    }
-    const link = createServer(socket => {
-      pipeline(socket, throttle, dial(Number(url.port), '127.0.0.1'), throttle, socket).catch(() => {})
-    }).listen(port, '127.0.0.1')
-    onTestFinished(() => void link.close())
     await using flooder = await connectCluster({ connect: hub.connectString })
     await using holder = await connectCluster({
-      connect: hub.connectString.replace(url.host, `127.0.0.1:${port}`),
+      connect: await throttled(hub.connectString, bitsPerSecond),
     })
     const names = Array.from({ length: 10 }, (_, i) => `flood-${i}`)
     const [received, states] = [new Set(), []]

@@ -1,6 +1,6 @@
 // Follows one log, and finds its gaps. The log's stat is read first, so an absent batch below its end has been trimmed.
 
-import { ConnectionLossError, NoNodeError, type ZooKeeper } from '@conclave/client'
+import { ConnectionLossError, NoNodeError, type Watcher, type ZooKeeper } from '@conclave/client'
 import { parseJson } from '@conclave/core'
 import type { Lanes } from './lanes.ts'
 import { readAll, type Znode } from './read-topics.ts'
@@ -12,7 +12,12 @@ export type Gap = 'behind' | 'reset'
 
 interface IdentifiedEntry extends LogEntry {
   readonly identity: string
+  /** The server's time. */
+  readonly storedAtMs: number
 }
+
+/** `ageMs` is the time from this batch to the newest batch of the poll. Both times come from the server's clock. */
+type OnBatch = (batch: unknown, ageMs: number) => Promise<void>
 
 export class LogReader {
   /** How long the server took to answer the last poll. */
@@ -20,13 +25,13 @@ export class LogReader {
   readonly #zk: ZooKeeper
   readonly #name: string
   readonly #lanes: Lanes
-  readonly #watch: () => void
+  readonly #watch: Watcher
   #position!: Position
   /** Counts the changes of the connection. Each new server must prove that it has the same history. */
   #connection = 0
   #verifiedConnection = -1
 
-  constructor(zk: ZooKeeper, name: string, lanes: Lanes, onChange: () => void) {
+  constructor(zk: ZooKeeper, name: string, lanes: Lanes, onChange: Watcher) {
     this.#zk = zk
     this.#name = name
     this.#lanes = lanes
@@ -54,7 +59,7 @@ export class LogReader {
   }
 
   /** Sets the watch, and passes on each batch up to the present end of the log. After a gap, call `skipToEnd`. */
-  async poll(onBatch: (batch: unknown) => Promise<void>): Promise<Gap | undefined> {
+  async poll(onBatch: OnBatch): Promise<Gap | undefined> {
     const connection = this.#connection
     // Sync first, because a new session may have reached a server that lags.
     if (!this.isVerified) await this.#zk.sync()
@@ -68,9 +73,15 @@ export class LogReader {
     this.#verifiedConnection = connection
     while (this.#position.next < end.next) {
       const entries = await this.#readEntries(connection, log, this.#position.next, end.next)
-      if (entries.length === 0 || !(await this.#passOn(connection, entries, onBatch))) return 'behind'
+      if (entries.length === 0 || !(await this.#passOn(connection, log, entries, onBatch))) return 'behind'
     }
     return undefined
+  }
+
+  /** Resolves with the identity of the log's end, if every batch before it has been passed on. */
+  async reachedEnd(): Promise<string | undefined> {
+    const log = await this.#zk.exists(pathOf(this.#name, 'log'))
+    return log !== null && endOf(log).last === this.#position.last ? this.#position.last : undefined
   }
 
   close(): void {
@@ -93,13 +104,18 @@ export class LogReader {
   /** Stops at the size limit, and before the first entry that is absent or belongs to a later log. */
   async #readEntries(connection: number, log: Znode, from: number, to: number): Promise<IdentifiedEntry[]> {
     const end = endOf(log.stat)
-    if (from === end.next - 1) return [{ ...decodeEntry(log.data), identity: end.last }]
+    if (from === end.next - 1)
+      return [{ ...decodeEntry(log.data), identity: end.last, storedAtMs: Number(log.stat.mtime) }]
     const length = Math.min(to - from, Math.floor(this.#lanes.maxReadBytes / MAX_ENTRY_BYTES))
     const paths = Array.from({ length }, (_, index) => entryPath(this.#name, from + index))
     const entries: IdentifiedEntry[] = []
     for (const znode of await this.#readAll(connection, paths)) {
       if (znode === undefined || znode.stat.czxid > log.stat.mzxid) break
-      entries.push({ ...decodeEntry(znode.data), identity: identityOf(znode.stat) })
+      entries.push({
+        ...decodeEntry(znode.data),
+        identity: identityOf(znode.stat),
+        storedAtMs: Number(znode.stat.ctime),
+      })
     }
     return entries
   }
@@ -107,8 +123,9 @@ export class LogReader {
   /** Resolves with `false` if a large batch is gone. */
   async #passOn(
     connection: number,
+    log: Znode,
     entries: IdentifiedEntry[],
-    onBatch: (batch: unknown) => Promise<void>,
+    onBatch: OnBatch,
   ): Promise<boolean> {
     while (entries.length > 0) {
       const group = entries.splice(
@@ -120,8 +137,9 @@ export class LogReader {
       )
       const largeBatches = paths.length === 0 ? [] : await this.#readAll(connection, paths)
       if (largeBatches.includes(undefined)) return false
-      for (const { large, batch, identity } of group) {
-        await onBatch(large === undefined ? batch : parseJson(largeBatches.shift()!.data))
+      for (const { large, batch, identity, storedAtMs } of group) {
+        const ageMs = Math.max(0, Number(log.stat.mtime) - storedAtMs)
+        await onBatch(large === undefined ? batch : parseJson(largeBatches.shift()!.data), ageMs)
         this.#position = { epoch: this.epoch, next: this.#position.next + 1, last: identity }
       }
     }

@@ -4,6 +4,7 @@ import { untilAnswered } from '../until-answered.ts'
 import type { OnGiveUp } from '../wait.ts'
 import type { Lanes } from './lanes.ts'
 import { LogWriter } from './log-writer.ts'
+import { addParticipant } from './topic-activity.ts'
 import { topicError } from './topic-error.ts'
 import { MAX_MESSAGE_BYTES } from './topic-format.ts'
 import type { TopicMeter } from './topic-meter.ts'
@@ -31,6 +32,7 @@ export class Publisher {
   readonly #pending = new Set<PendingMessage>()
   #pendingBytes = 0
   #isFlushing = false
+  #forgetParticipant: (() => void) | undefined
 
   constructor(zk: ZooKeeper, name: string, lanes: Lanes, meter: TopicMeter) {
     this.#zk = zk
@@ -58,6 +60,11 @@ export class Publisher {
     const checked = check()
     const message: PendingMessage = { json, bytes, done: deferred(), state: 'checking' }
     this.#pending.add(message)
+    if (this.#pendingBytes === 0)
+      this.#forgetParticipant = addParticipant(this.#zk, {
+        what: `a publisher of the topic '${this.#name}'`,
+        idleStamp: () => Promise.resolve(undefined),
+      })
     this.#pendingBytes += cost
     const queue = (): void => {
       message.state = 'queued'
@@ -76,6 +83,7 @@ export class Publisher {
       await message.done.promise
     } finally {
       this.#pendingBytes -= cost
+      if (this.#pendingBytes === 0) this.#forgetParticipant?.()
     }
   }
 

@@ -4,6 +4,7 @@ import { ifReadable } from '../if-readable.ts'
 import { topicError } from './topic-error.ts'
 import {
   decodeCounts,
+  decodeLagReport,
   decodeTopicRecord,
   pathOf,
   RECORD,
@@ -34,6 +35,14 @@ export interface TopicInfo extends TopicCounts {
   readonly subscribers: number
   /** What the topic counted against the limits at its last trim. */
   readonly bytes: number
+}
+
+/** What the subscriptions of a topic report about their lag. @internal */
+export interface TopicLag {
+  /** The largest lag. It is 0 while all subscriptions are within their limits. */
+  readonly lagMs: number
+  /** The number of subscriptions with a stuck callback. */
+  readonly stuck: number
 }
 
 /** Reads znodes in one request. An absent znode gives `undefined`. */
@@ -112,4 +121,19 @@ export async function listTopics(zk: ZooKeeper): Promise<TopicInfo[]> {
     bytes: record.bytes,
     ...decodeCounts(folders[index]?.data ?? null),
   }))
+}
+
+/** Reads the znode of each subscription. @internal */
+export async function readTopicLag(zk: ZooKeeper, name: string): Promise<TopicLag> {
+  const unread = [...((await ifReadable(zk.getChildren(pathOf(name, 'subscribers'))))?.children ?? [])]
+  const total = { lagMs: 0, stuck: 0 }
+  while (unread.length > 0) {
+    const paths = unread.splice(0, MAX_READS).map(id => pathOf(name, 'subscribers', id))
+    for (const znode of await readAll(zk, paths)) {
+      const { lagMs, isStuck } = decodeLagReport(znode?.data ?? null)
+      total.lagMs = Math.max(total.lagMs, lagMs)
+      if (isStuck) total.stuck++
+    }
+  }
+  return total
 }

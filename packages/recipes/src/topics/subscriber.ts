@@ -11,14 +11,18 @@ import {
   warnAloud,
 } from '@conclave/core'
 import { untilAnswered } from '../until-answered.ts'
+import { LagWatch } from './lag-watch.ts'
 import type { Lanes } from './lanes.ts'
 import { LogReader, type Gap } from './log-reader.ts'
 import type { MissedMessages, SubscribeOptions, Subscription } from './subscription.ts'
+import { addParticipant } from './topic-activity.ts'
 import { topicError } from './topic-error.ts'
+import type { LagReport } from './topic-format.ts'
 import type { TopicMeter } from './topic-meter.ts'
 import { pollIntervalMs } from './topic-rules.ts'
 
 const WARNING_INTERVAL_MS = 10_000
+const LAG_WARNING_MS = 5_000
 /** A batch can have thousands of messages. Their handlers yield to the event loop this often, so that heartbeats continue. */
 const MAX_BUSY_MS = 20
 
@@ -36,9 +40,13 @@ export class Subscriber implements Subscription {
   readonly #name: string
   readonly #options: SubscriberOptions
   readonly #reader: LogReader
+  readonly #lag: LagWatch
   readonly #closing = new AbortController()
   #changed = deferred()
   #isLive = true
+  /** `false` from a disconnection or gap until the end of the next complete poll. */
+  #isFollowing = true
+  #isLagging = false
   #isClosed = false
   /** A gap stays here until the reader has skipped it. */
   #gap: { readonly reason: Gap; hasFailed?: true } | undefined
@@ -50,7 +58,16 @@ export class Subscriber implements Subscription {
     this.#zk = zk
     this.#name = name
     this.#options = options
-    this.#reader = new LogReader(zk, name, options.lanes, () => this.#changed.resolve())
+    this.#reader = new LogReader(zk, name, options.lanes, ({ type }) => {
+      if (type !== 'sessionLost') this.#lag.onNotified()
+      this.#changed.resolve()
+    })
+    this.#lag = new LagWatch(zk.platform.clock, {
+      limitMs: Number.isFinite(options.maxLagMs) ? options.maxLagMs! : LAG_WARNING_MS,
+      reportDelayMs: () => options.meter.reportDelayMs,
+      onChange: report => this.#onLag(report),
+      publish: report => this.#reportLag(report),
+    })
   }
 
   get isLive(): boolean {
@@ -63,7 +80,7 @@ export class Subscriber implements Subscription {
     const off = this.#zk.on('state', ({ state }) => {
       if (state === 'closed') return close()
       this.#reader.onConnectionChange()
-      if (isStarted) this.#setLive(false)
+      if (isStarted) this.#setFollowing(false)
       this.#changed.resolve()
     })
     this.#options.signal?.addEventListener('abort', close)
@@ -79,13 +96,16 @@ export class Subscriber implements Subscription {
       throw error
     }
     isStarted = true
-    void outsideRequests(() => this.#follow())
+    const what = `a subscriber of the topic '${this.#name}'`
+    const forget = addParticipant(this.#zk, { what, idleStamp: () => this.#idleStamp() })
+    void outsideRequests(() => this.#follow()).then(forget)
   }
 
   close(): Promise<void> {
     if (!this.#isClosed && this.#listing !== undefined) this.#options.meter.leave(this.#listing.id)
     this.#isClosed = true
     this.#closing.abort()
+    this.#lag.close()
     this.#changed.resolve()
     return Promise.resolve()
   }
@@ -109,7 +129,8 @@ export class Subscriber implements Subscription {
         if (restMs >= 1) await sleep(clock, restMs, this.#closing.signal)
       } catch (error) {
         if (this.#isClosed || codeOf(error) === 'CLIENT_CLOSED') break
-        this.#setLive(false)
+        this.#setFollowing(false)
+        this.#lag.onInterrupted()
         if (!isTransient(error)) await this.#onRefusal(error)
         await sleep(clock, backoff.nextDelayMs(), this.#closing.signal).catch(() => {})
       }
@@ -119,17 +140,34 @@ export class Subscriber implements Subscription {
 
   async #catchUp(): Promise<void> {
     for (;;) {
-      const reason = this.#gap?.reason ?? (await this.#reader.poll(batch => this.#deliver(batch)))
+      const reason = this.#gap?.reason ?? (await this.#poll())
       if (reason === undefined || this.#isClosed) break
       this.#gap ??= { reason }
-      this.#setLive(false)
+      this.#setFollowing(false)
       // Skip first, so that `onMissed` runs after each message that it stands for.
       await this.#reader.skipToEnd()
       this.#gap = undefined
       await this.#miss({ reason })
     }
-    this.#setLive(this.#reader.isVerified)
+    this.#setFollowing(this.#reader.isVerified)
     await this.#enlist()
+  }
+
+  /** Nobody should wait for an unreadable topic, or for a handler that has outlived its subscription. */
+  async #idleStamp(): Promise<string | undefined> {
+    if (this.#isClosed || this.#gap?.hasFailed === true) return ''
+    const end = this.#isFollowing ? await this.#reader.reachedEnd() : undefined
+    return this.#isFollowing ? end : undefined
+  }
+
+  async #poll(): Promise<Gap | undefined> {
+    this.#lag.onPoll()
+    const gap = await this.#reader.poll((batch, ageMs) => {
+      this.#lag.onBatch(ageMs)
+      return this.#deliver(batch)
+    })
+    this.#lag.onPolled()
+    return gap
   }
 
   /** The topic may stay unreadable for long, so report a gap at once. A second report follows when the topic is back. */
@@ -157,6 +195,7 @@ export class Subscriber implements Subscription {
         this.#yieldedAtMs = clock.nowMs()
       }
       try {
+        this.#lag.onCall()
         const parsed = parse(json)
         const message: unknown = parsed instanceof Promise ? await parsed : parsed
         if (this.#isClosed) break
@@ -166,6 +205,7 @@ export class Subscriber implements Subscription {
       } catch (error) {
         await this.#reject(error)
       }
+      this.#lag.onReturn()
     }
     if (this.#isClosed) throw new ClosedError('the subscription')
   }
@@ -175,12 +215,31 @@ export class Subscriber implements Subscription {
     return this.#miss({ reason: 'invalid', error })
   }
 
-  #miss(missed: MissedMessages): Promise<void> {
+  async #miss(missed: MissedMessages): Promise<void> {
     this.#options.meter.count('missed')
-    return this.#call('onMissed', () => this.#options.onMissed(missed))
+    this.#lag.onCall()
+    await this.#call('onMissed', () => this.#options.onMissed(missed))
+    this.#lag.onReturn()
   }
 
-  #setLive(isLive: boolean): void {
+  /** A stuck subscriber must list itself here, because it may have lost its znode with its session or its topic. */
+  async #reportLag(report: LagReport | undefined): Promise<void> {
+    await this.#enlist().catch(() => {})
+    await this.#options.meter.reportLag(this.#listing!.id, report)
+  }
+
+  #onLag(report: LagReport | undefined): void {
+    this.#isLagging = report !== undefined && Number.isFinite(this.#options.maxLagMs)
+    this.#setFollowing(this.#isFollowing)
+    if (report === undefined) return
+    const reason = `a message has waited for ${report.lagMs} ms`
+    if (report.isStuck) this.#warn("a topic's handler is stuck, and holds up the later messages", reason)
+    else this.#warn("a topic's subscriber lags behind", reason)
+  }
+
+  #setFollowing(isFollowing: boolean): void {
+    this.#isFollowing = isFollowing
+    const isLive = isFollowing && !this.#isLagging
     if (this.#isLive === isLive) return
     this.#isLive = isLive
     void this.#call('onLive', () => this.#options.onLive?.(isLive))

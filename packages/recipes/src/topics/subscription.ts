@@ -18,13 +18,18 @@ export interface MissedMessages {
 export interface SubscribeOptions extends WaitOptions {
   /** Runs in place of the messages that the handler has missed. Clear your cache or reload your state here. */
   readonly onMissed: (missed: MissedMessages) => unknown
+  /**
+   * While a message has waited longer than this for its handler to finish, `isLive` is `false`. Default: `Infinity`, or 5,000 with
+   * the defaults of 0.10. Lag causes a warning after this time, or after 5,000 ms without a limit.
+   */
+  readonly maxLagMs?: number | undefined
   /** Called at each change of `isLive`. */
   readonly onLive?: ((isLive: boolean) => unknown) | undefined
 }
 
 /** It lasts through reconnections and expired sessions, until it or its client is closed. */
 export interface Subscription extends AsyncDisposable {
-  /** `false` from a detected disconnection or gap until the subscriber has caught up, and after `close`. */
+  /** `false` from a detected disconnection, a gap or more lag than `maxLagMs` until the subscriber has caught up, and after `close`. */
   readonly isLive: boolean
   /** No callback starts after this call. It does not wait for a running handler, so a handler may call it. */
   close(): Promise<void>

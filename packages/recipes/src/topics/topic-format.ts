@@ -43,6 +43,14 @@ export interface TopicCounts {
   readonly missed: number
 }
 
+/** The data of a lagging subscription's znode. Other subscriptions have none. */
+export interface LagReport {
+  /** How long the oldest unhandled message has waited. */
+  readonly lagMs: number
+  /** One call of a callback has exceeded the limit on lag. */
+  readonly isStuck: boolean
+}
+
 export function checkTopicName(name: string): void {
   if (typeof name !== 'string' || !NAME.test(name))
     throw new UsageError(
@@ -89,6 +97,12 @@ export function decodeEntry(data: Uint8Array | null): LogEntry {
   const { large, bytes } = isRecord(json) ? json : {}
   if (typeof large === 'string' && UUID.test(large) && isCount(bytes)) return { large, bytes }
   return { batch: json, bytes: data?.length ?? 0 }
+}
+
+export function decodeLagReport(data: Uint8Array | null): LagReport {
+  const json = parseJson(data)
+  const { lagMs, isStuck } = isRecord(json) ? json : {}
+  return { lagMs: isCount(lagMs) ? lagMs : 0, isStuck: isStuck === true }
 }
 
 export function decodeCounts(data: Uint8Array | null): TopicCounts {

@@ -3,7 +3,8 @@
 
 import { BadVersionError, shutdownOf, type ZooKeeper } from '@conclave/client'
 import type { Timer } from '@conclave/core'
-import { decodeCounts, pathOf, type TopicCounts } from './topic-format.ts'
+import { untilAnswered } from '../until-answered.ts'
+import { decodeCounts, pathOf, type LagReport, type TopicCounts } from './topic-format.ts'
 
 /** The delay grows with the number of subscribers, so that a topic causes about five reports per second at most. */
 const MIN_REPORT_DELAY_MS = 1_000
@@ -24,6 +25,10 @@ export class TopicMeter {
     this.#path = pathOf(name, 'subscribers')
   }
 
+  get reportDelayMs(): number {
+    return Math.max(MIN_REPORT_DELAY_MS, this.subscribers * REPORT_DELAY_MS_PER_SUBSCRIBER)
+  }
+
   count(what: keyof TopicCounts, amount = 1): void {
     this.#unreported[what] += amount
     this.#scheduled ??= this.#schedule()
@@ -33,6 +38,12 @@ export class TopicMeter {
   async enter(id: string): Promise<void> {
     await this.#zk.create(`${this.#path}/${id}`, null, { mode: 'ephemeral' }).catch(() => {})
     this.subscribers = (await this.#zk.exists(this.#path))?.numChildren ?? 0
+  }
+
+  /** `undefined` withdraws the report. */
+  async reportLag(id: string, report: LagReport | undefined): Promise<void> {
+    const data = report === undefined ? null : JSON.stringify(report)
+    await untilAnswered(this.#zk, () => this.#zk.setData(`${this.#path}/${id}`, data)).catch(() => {})
   }
 
   leave(id: string): void {
@@ -52,9 +63,8 @@ export class TopicMeter {
   #schedule(): Timer {
     const { clock, random } = this.#zk.platform
     const forget = shutdownOf(this.#zk).add('end', () => this.flush())
-    const delayMs = Math.max(MIN_REPORT_DELAY_MS, this.subscribers * REPORT_DELAY_MS_PER_SUBSCRIBER)
     const report = (): void => void this.#reportInTurn().then(forget)
-    return clock.setTimer(delayMs * (0.5 + random.float() / 2), report, { unref: true })
+    return clock.setTimer(this.reportDelayMs * (0.5 + random.float() / 2), report, { unref: true })
   }
 
   #reportInTurn(): Promise<void> {

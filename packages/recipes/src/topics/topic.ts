@@ -1,4 +1,5 @@
-import { checkDuration, NoAuthError, sheddable, type ZooKeeper } from '@conclave/client'
+import { inspect } from 'node:util'
+import { checkDuration, NoAuthError, sheddable, withDefaults, type ZooKeeper } from '@conclave/client'
 import { checkOptions, codeOf, UsageError, type OptionNames } from '@conclave/core'
 import type { StandardSchemaV1 } from '../config/standard-schema.ts'
 import { limitedByListener, signalOf, WAIT_OPTIONS, type OnGiveUp, type WaitOptions } from '../wait.ts'
@@ -11,7 +12,12 @@ import { checkTopicName } from './topic-format.ts'
 import { TopicMeter } from './topic-meter.ts'
 
 const DEFAULT_TIMEOUT_MS = 30_000
-const SUBSCRIBE_OPTIONS: OptionNames<SubscribeOptions> = { ...WAIT_OPTIONS, onMissed: true, onLive: true }
+const SUBSCRIBE_OPTIONS: OptionNames<SubscribeOptions> = {
+  ...WAIT_OPTIONS,
+  onMissed: true,
+  onLive: true,
+  maxLagMs: true,
+}
 
 /** The options of a topic. */
 export interface TopicOptions<Message = unknown, Input = Message> {
@@ -80,9 +86,13 @@ export class Topic<Message = unknown, Input = Message> {
         'subscribe needs the option onMissed, a function that runs after messages were missed',
       )
     checkOptions('subscribe', options, SUBSCRIBE_OPTIONS)
+    const { maxLagMs } = withDefaults(this.#zk, 'subscribe', { maxLagMs: options.maxLagMs })
+    if (maxLagMs !== undefined && !(typeof maxLagMs === 'number' && maxLagMs > 0))
+      throw new UsageError(`maxLagMs must be a number of milliseconds above 0, it is ${inspect(maxLagMs)}`)
     return this.#call('subscribing', options, async ({ lanes, meter }, onGiveUp) => {
       const subscriber = new Subscriber(this.#zk, this.name, {
         signal: options.signal,
+        maxLagMs,
         lanes,
         meter,
         parse: json => this.#parse(json),

@@ -1,6 +1,6 @@
 import { ZooKeeper } from '@conclave/client'
-import { deferred } from '@conclave/core'
-import { listTopics, removeTopic, Topic } from '@conclave/recipes'
+import { deferred, sleep } from '@conclave/core'
+import { listTopics, readTopicLag, removeTopic, Topic } from '@conclave/recipes'
 import { SimulatedServer } from '@conclave/testing'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { z } from 'zod'
@@ -41,11 +41,12 @@ async function connect({ hooks, schema } = {}) {
   return { zk, process, topic: new Topic(zk, 'news', { schema }) }
 }
 
-async function follow(topic, handler = (_message): unknown => undefined) {
+async function follow(topic, handler = (_message): unknown => undefined, options = {}) {
   const [seen, lives] = [[], []]
   const subscription = await topic.subscribe(message => (seen.push(message), handler(message)), {
     onMissed: ({ reason }) => seen.push(`!${reason}`),
     onLive: isLive => lives.push(isLive),
+    ...options,
   })
   return { seen, lives, subscription }
 }
@@ -113,6 +114,8 @@ test('topic - refuses wrong names and options', async () => {
   await new Topic(zk, 'x'.repeat(100)).publish(1)
   expect(() => new Topic(zk, 'news', { schema: {} })).toThrow('Standard Schema')
   await expect(topic.subscribe(() => {})).rejects.toThrow('needs the option onMissed')
+  for (const maxLagMs of [0, -1, NaN, '5', null])
+    await expect(follow(topic, undefined, { maxLagMs })).rejects.toThrow('maxLagMs must be a number')
   await expect(topic.publish(1, { timeout: 5 })).rejects.toThrow("use 'timeoutMs'")
 })
 
@@ -308,4 +311,63 @@ test('topic - a closing client flushes, and a closed subscription calls nothing'
   expect([once.seen, aborted.isLive]).toEqual([[1], false])
   expect(await listTopics(a.zk)).toMatchObject([{ subscribers: 0, published: 2 }])
   await expect(b.topic.publish(3)).rejects.toMatchObject({ code: 'CLIENT_CLOSED' })
+})
+
+test.each([
+  [undefined, []],
+  [Infinity, []],
+  [5_000, [false, true]],
+])('topic - reports a stuck handler, with maxLagMs %s', async (maxLagMs, expected) => {
+  const [{ zk, topic }, stall] = [await connect(), deferred()]
+  const { lives } = await follow(topic, () => stall.promise, { maxLagMs })
+  const fast = await follow(topic, undefined, { maxLagMs })
+  await topic.publish(1)
+  await pass(4_900)
+  expect([lives, warnings, await readTopicLag(zk, 'news')]).toEqual([[], [], { lagMs: 0, stuck: 0 }])
+  await pass(10_600)
+  expect(lives).toEqual(expected.slice(0, 1))
+  expect(warnings).toEqual(["a topic's handler is stuck, and holds up the later messages"])
+  expect(await readTopicLag(zk, 'news')).toEqual({ lagMs: expect.closeTo(15_000, -3), stuck: 1 })
+  stall.resolve()
+  await pass()
+  expect([lives, fast.lives, await readTopicLag(zk, 'news')]).toEqual([expected, [], { lagMs: 0, stuck: 0 }])
+})
+
+test('topic - reports a stuck onMissed', async () => {
+  const { zk, topic } = await connect()
+  await follow(topic, undefined, { onMissed: () => deferred().promise })
+  await run(removeTopic(zk, 'news'))
+  await pass(7_000)
+  expect(warnings).toEqual(["a topic's handler is stuck, and holds up the later messages"])
+  expect(await readTopicLag(zk, 'news')).toMatchObject({ stuck: 1 })
+})
+
+test.each(['a burst', 'a stream'])('topic - a slow handler lags behind %s, and recovers', CI, async kind => {
+  const { zk, topic } = await connect()
+  const { seen, lives } = await follow(topic, () => sleep(simulated.clock, 1_000), { maxLagMs: 5_000 })
+  // After 20 s, the burst's oldest unhandled message is 20 s old, and the stream's is 10 s old.
+  if (kind === 'a burst') await Promise.all(range(40).map(i => topic.publish(i)))
+  for (const i of range(40)) {
+    if (kind === 'a stream') await topic.publish(i)
+    await pass(500)
+  }
+  expect([lives, warnings]).toEqual([[false], ["a topic's subscriber lags behind"]])
+  const { lagMs, stuck } = await readTopicLag(zk, 'news')
+  expect(Math.abs(lagMs - (kind === 'a burst' ? 20_000 : 10_000))).toBeLessThanOrEqual(1_500)
+  await pass(40_000)
+  expect([stuck, seen, lives]).toEqual([0, range(40), [false, true]])
+  expect(await readTopicLag(zk, 'news')).toEqual({ lagMs: 0, stuck: 0 })
+})
+
+test('topic - a subscriber that is always busy but keeps up has no lag', CI, async () => {
+  const { topic } = await connect()
+  const { lives } = await follow(topic, () => sleep(simulated.clock, 1_000), { maxLagMs: 5_000 })
+  for (const i of range(30)) {
+    await Promise.all(range(i === 0 ? 3 : 1).map(() => topic.publish(i)))
+    await pass(1_000)
+  }
+  await pass(60_000)
+  await topic.publish('after a pause')
+  await pass(2_000)
+  expect([lives, warnings]).toEqual([[], []])
 })

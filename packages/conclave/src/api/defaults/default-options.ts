@@ -15,6 +15,7 @@ export type Call =
   | 'service'
   | 'lead'
   | 'serve'
+  | 'subscribe'
 
 export interface DefaultOption {
   readonly since: DefaultsVersion
@@ -104,6 +105,14 @@ export const DEFAULT_OPTIONS: readonly DefaultOption[] = [
     value: true,
     reason:
       'Shards leave an owner that [other machines cannot reach](rules/services.md#replicas-that-cannot-be-reached).',
+  },
+  {
+    since: '0.10',
+    calls: ['subscribe'],
+    option: 'maxLagMs',
+    value: 5_000,
+    reason:
+      "A topic's subscriber that [lags](rules/topics.md#lag) clears `isLive`, so that you can bypass its stale cache.",
   },
   {
     since: '0.10',

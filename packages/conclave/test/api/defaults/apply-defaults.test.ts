@@ -14,6 +14,7 @@ const PINNED = {
     'service: rejectOnFailover = true',
     'lead: preferReady = true',
     'serve: preferReachable = true',
+    'subscribe: maxLagMs = 5000',
     'startAgent: rollback = true, with `command`',
     'startAgent: startOffline = true, with `command` and without `outageMs`, if the user has a home folder or `XDG_DATA_HOME`',
     'startAgent: listen.connectedPath = "/.conclave/connected"',

@@ -11,6 +11,8 @@ export const Topics = z.array(
     published: Count,
     delivered: Count.describe('Summed over all subscribers.'),
     missed: Count.describe('The calls of `onMissed`.'),
+    lagMs: Count.describe('The largest lag of a subscriber, or 0 while each is within its limit.'),
+    stuck: Count.describe('The subscribers whose handler has not returned within that limit.'),
   }),
 )
 

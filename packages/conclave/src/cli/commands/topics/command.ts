@@ -1,5 +1,5 @@
 import { ConclaveError } from '@conclave/core'
-import type { MissedMessages, TopicInfo } from '@conclave/recipes'
+import type { MissedMessages, TopicInfo, TopicLag } from '@conclave/recipes'
 import { Command } from 'commander'
 import { auditChange } from '../../connecting/audit-change.ts'
 import { withServers } from '../../connecting/with-servers.ts'
@@ -15,7 +15,7 @@ interface TopicValues extends ConnectionValues {
   readonly json?: true
 }
 
-const COLUMNS: readonly Column<TopicInfo>[] = [
+const COLUMNS: readonly Column<TopicInfo & TopicLag>[] = [
   { title: 'TOPIC', text: ({ name }) => name },
   ...(['subscribers', 'published', 'delivered', 'missed', 'bytes'] as const).map(
     (field): Column<TopicInfo> => ({
@@ -24,6 +24,12 @@ const COLUMNS: readonly Column<TopicInfo>[] = [
       text: topic => topic[field].toLocaleString('en'),
     }),
   ),
+  {
+    title: 'LAG',
+    isNumber: true,
+    text: ({ lagMs }) => (lagMs === 0 ? '-' : `${Math.ceil(lagMs / 1_000)} s`),
+  },
+  { title: 'STUCK', isNumber: true, text: ({ stuck }) => String(stuck) },
 ]
 
 const GAPS: Readonly<Record<MissedMessages['reason'], string>> = {
@@ -40,7 +46,7 @@ export function topicsCommand(): Command {
     .description('list topics, publish messages and follow them')
     .addCommand(
       addConnectionOptions(new Command('list'))
-        .description('list the topics, with their subscribers and message counts')
+        .description('list the topics, with their subscribers, message counts and lag')
         .option('--json', 'print JSON')
         .action(list),
       { isDefault: true },
@@ -65,10 +71,14 @@ export function topicsCommand(): Command {
 }
 
 async function list(options: TopicValues, command: Command): Promise<void> {
-  const { listTopics } = await import('@conclave/recipes')
-  await withServers(options, command, async zk =>
-    printRows(COLUMNS, await listTopics(zk), { ...options, whenEmpty: 'There is no topic.' }),
-  )
+  const { listTopics, readTopicLag } = await import('@conclave/recipes')
+  await withServers(options, command, async zk => {
+    const rows = (await listTopics(zk)).map(async topic => ({
+      ...topic,
+      ...(await readTopicLag(zk, topic.name)),
+    }))
+    return printRows(COLUMNS, await Promise.all(rows), { ...options, whenEmpty: 'There is no topic.' })
+  })
 }
 
 async function publish(name: string, text: string, options: TopicValues, command: Command): Promise<void> {
