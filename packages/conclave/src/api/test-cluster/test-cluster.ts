@@ -45,7 +45,7 @@ export interface TestCluster<
   readonly server: InMemoryServer
   /** The time of the queues in milliseconds since 1970. It begins at `Date.now()`, and includes the skipped time. */
   readonly nowMs: number
-  /** Resolves when no task of a queue runs or can start. It skips no time. */
+  /** Resolves when no task of a queue runs or can start, and the subscribers in this process have handled all messages. It skips no time. */
   settle(options?: WaitOptions): Promise<void>
   /**
    * Lets this time pass for the queues. Each delay, backoff, sleep, timeout of an event and rate limit in this time ends in
@@ -81,7 +81,7 @@ export async function testCluster<Tasks = AnyTaskModule>(
   const fakedMs = Date.now() - realClock.wallMs()
   const clock = new SkippingClock({ ...realClock, wallMs: () => realClock.wallMs() + fakedMs })
   const server = await inMemoryServer({ maxSessionTimeoutMs: SESSION_TIMEOUT_MS })
-  const skipper = new TimeSkipper(clock)
+  const skipper = new TimeSkipper(clock, server.endpoint)
   const nodes: ClusterNode<Tasks, ClusterClient<Tasks>>[] = []
   let cluster: ClusterClient<Tasks> | undefined
   const stop = async (): Promise<void> => {
