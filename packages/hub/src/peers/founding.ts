@@ -8,7 +8,7 @@ export interface PeerState {
   readonly isSeed: boolean
   /** It was started with `--restore`. */
   readonly hasBackup: boolean
-  /** It can tell a first start from three lost disks: by its store, or by the permission of `hub init`. */
+  /** It can tell a first start from three lost disks: by its store, or by the permission of `hub init` or `hub bootstrap`. */
   readonly mayFound: boolean
 }
 
@@ -28,7 +28,7 @@ export type Step =
 
 const NO_FOUNDER =
   "no hub has data; to restore a backup, pass --restore FILE to one hub or to its 'conclave hub join --systemd'; " +
-  "to create an empty cluster, run 'conclave hub init' with one hub's --peers and --data"
+  "to create an empty cluster, run 'conclave hub bootstrap' with one hub's --data"
 
 export function nextStep(self: Known, others: readonly Seen[]): Step {
   const problems = others

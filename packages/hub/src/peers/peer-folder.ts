@@ -51,7 +51,7 @@ export class PeerFolder {
     return setMarker(this.#seed, isSeed)
   }
 
-  /** Whether `hub init` has allowed this hub to found a cluster without a store. */
+  /** Whether `hub init` or `hub bootstrap` has allowed this hub to found a cluster without a store. */
   get hasPermission(): boolean {
     return existsSync(this.#permission)
   }

@@ -1,5 +1,6 @@
 import { Command } from 'commander'
 import { interruptSignal } from '../../interrupt.ts'
+import { hubBootstrapCommand } from './bootstrap.ts'
 import { hubInitCommand } from './init.ts'
 import { hubJoinCommand, hubTokenCommand } from './join.ts'
 import { hubKeyCommand } from './key.ts'
@@ -16,6 +17,7 @@ export function hubCommand(): Command {
     .addCommand(hubTokenCommand())
     .addCommand(hubSecretsCommand())
     .addCommand(hubKeyCommand())
+    .addCommand(hubBootstrapCommand())
     .addCommand(hubRecoverCommand())
     .addHelpText(
       'after',
