@@ -323,6 +323,17 @@ test.each([
   expect(logs[2]).toEqual([cause])
 })
 
+test('health - hubs on one machine serve, and do not promise to survive its loss', () => {
+  const shared = { sharedMachine: 'laptop' }
+  const healths = hubs(3, [{ sees: { b: shared } }, { sees: { a: shared } }]).pass(2)
+  for (const health of healths)
+    expect([health.state, health.view.survivesLoss, checksOf(health)]).toEqual([
+      'serving',
+      false,
+      [['quorum'], ['quorum'], []],
+    ])
+})
+
 describe('health - a hub that has just started', () => {
   const UNREACHED: Faults = { sees: { a: { reaches: 'nobody' } } }
 

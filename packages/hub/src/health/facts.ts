@@ -52,6 +52,8 @@ export interface PeerFacts {
   readonly aheadMs?: number | undefined
   /** Who answers that peer at this hub's address. */
   readonly reaches?: 'self' | 'another' | 'nobody' | undefined
+  /** The machine that both hubs name with `--machine`. */
+  readonly sharedMachine?: string | undefined
   /** Whether the third hub gets an answer from that peer. */
   readonly answersThird?: boolean | undefined
 }

@@ -48,7 +48,20 @@ const DISK_PROBLEMS: Readonly<Record<NonNullable<Facts['disk']>, Pick<Problem, '
 
 /** Lists the problems of a hub. Causes come before their consequences. */
 export function problemsOf(facts: Facts): Problem[] {
-  const checks = [identity, clock, disk, memory, server, quorumPort, quorum, store, leader, peers, copies]
+  const checks = [
+    identity,
+    clock,
+    disk,
+    memory,
+    server,
+    quorumPort,
+    quorum,
+    store,
+    leader,
+    peers,
+    copies,
+    machine,
+  ]
   return checks.flatMap(find => find(facts) ?? [])
 }
 
@@ -67,6 +80,20 @@ function identity({ name, hasTwin, peers: others }: Facts): Problem | undefined 
     key: 'unreached',
     cause: `the other hubs do not reach this machine as ${name}`,
     remedy: 'check --self and the address behind that name, and open the ports between the hubs',
+  }
+}
+
+function machine({ peers: others }: Facts): Problem | undefined {
+  const shared = others.find(({ sharedMachine }) => sharedMachine !== undefined)?.sharedMachine
+  if (shared === undefined) return undefined
+  return {
+    key: 'machine',
+    check: 'quorum',
+    cause: `the hub shares the machine ${shared} with another hub, so the cluster stops while that machine is down`,
+    remedy: 'for high availability, run each hub on its own machine',
+    harm: Harm.none,
+    isRisk: true,
+    graceMs: 0,
   }
 }
 

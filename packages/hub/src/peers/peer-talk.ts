@@ -38,6 +38,8 @@ interface Extras {
   /** Tells this process from another with the same name. */
   readonly instance?: string | undefined
   readonly wallMs?: number
+  /** The value of `--machine`. Hubs up to 0.9.0 omit it. */
+  readonly machine?: string | undefined
   readonly health?: HealthReport | undefined
   /** Why this hub does not begin the cluster, although its peers are ready. */
   readonly obstacle?: string | undefined
@@ -50,7 +52,7 @@ export type PeerAnswer = {
   /** Where the peer has given a usable answer. */
   readonly address?: string | undefined
 } & Pick<Extras, 'obstacle' | 'instance' | 'reached'> &
-  Pick<PeerFacts, 'report' | 'aheadMs' | 'reaches' | 'isUnresolved' | 'lastFailure'>
+  Pick<PeerFacts, 'report' | 'aheadMs' | 'reaches' | 'isUnresolved' | 'lastFailure' | 'sharedMachine'>
 
 interface Reading {
   readonly answer: unknown
@@ -68,14 +70,16 @@ export class PeerTalk {
   obstacle: string | undefined
   readonly #network: Network
   readonly #peers: readonly Peer[]
+  readonly #machine: string | undefined
   readonly #instance = randomUUID()
   readonly #reached: Record<string, string | null> = {}
   /** By the name of each peer that has not finished a start since its failure. */
   readonly #failures = new Map<string, Failure>()
 
-  constructor(peers: readonly Peer[], self: Peer, secrets: readonly string[]) {
+  constructor(peers: readonly Peer[], self: Peer, secrets: readonly string[], machine?: string) {
     this.#network = nodePlatform.keyedNetwork(new KeyRing(secrets.map(secret => Buffer.from(secret))))
     this.#peers = peers
+    this.#machine = machine || undefined
     this.self = self
     this.others = peers.filter(peer => peer !== self)
   }
@@ -87,6 +91,7 @@ export class PeerTalk {
       const extras: Extras = {
         instance: this.#instance,
         wallMs: nodeClock.wallMs(),
+        machine: this.#machine,
         health: this.health,
         obstacle: this.obstacle,
         reached: this.#reached,
@@ -101,7 +106,7 @@ export class PeerTalk {
     const askedAtMs = nodeClock.wallMs()
     const { answer, error, address } = await this.#read(peer)
     const seen = this.#judge(peer, answer, error)
-    const { instance, wallMs, health, obstacle, reached }: Extras =
+    const { instance, wallMs, machine, health, obstacle, reached }: Extras =
       seen.problem === undefined ? (answer as Extras) : {}
     if (!isRecord(answer)) this.#reached[peer.name] = null
     else if (instance === undefined) delete this.#reached[peer.name]
@@ -115,6 +120,7 @@ export class PeerTalk {
       reached,
       report: health,
       obstacle,
+      sharedMachine: machine === this.#machine ? machine : undefined,
       isUnresolved: UNRESOLVED.has(codeOf(error)),
       lastFailure: this.#failures.get(peer.name),
       // The peer has read its clock at some moment of this request.

@@ -48,6 +48,7 @@ export interface SupervisorOptions extends PeerServerOptions {
   readonly store: string | undefined
   readonly cluster: string
   readonly openS3: OpenS3
+  readonly machine?: string | undefined
   readonly memoryBytes: number
   readonly hasBackup: boolean
   /** Throws if this hub's backup cannot be restored. */
@@ -101,7 +102,7 @@ class Supervisor implements ServerSupervisor {
     this.#options = options
     this.#member = `${self.name} of ${namesOf(peers)}`
     this.#folder = new PeerFolder(dataDir)
-    this.#talk = new PeerTalk(peers, self, secrets)
+    this.#talk = new PeerTalk(peers, self, secrets, options.machine)
     this.#mark = store ? new StoreMark(store, cluster, openS3) : undefined
     this.server = new PeerServer(this.#folder, options)
     this.peers = new PeerWatch(this.#talk, {

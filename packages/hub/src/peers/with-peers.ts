@@ -23,6 +23,8 @@ export interface PeerOptions {
   readonly secret: string | undefined
   /** Default: the name or an address of this machine. */
   readonly self: string | undefined
+  /** Names the machine of a container. */
+  readonly machine?: string | undefined
   /** Default: all of the machine or the container. */
   readonly memoryBytes: number | undefined
   /** Opens the store if it is a bucket. */
@@ -31,6 +33,7 @@ export interface PeerOptions {
 
 /** The checked settings of one of three hubs. @internal */
 export interface Peering extends PeerServerOptions {
+  readonly machine?: string | undefined
   readonly memoryBytes: number
   readonly openS3: OpenS3
   /** Where the hub listens for applications. */
@@ -41,7 +44,7 @@ export interface Peering extends PeerServerOptions {
 
 /** Throws `UsageError` and `NewerFormatError`. @internal */
 export async function resolvePeering(options: Placed, given: PeerOptions): Promise<Peering> {
-  const { openS3 } = given
+  const { machine, openS3 } = given
   const { dataDir, store, sasl } = options
   const peers = parsePeers(given.peers, options.port)
   const secrets = parseSecrets(given.secret)
@@ -60,7 +63,7 @@ export async function resolvePeering(options: Placed, given: PeerOptions): Promi
   if (store && !store.includes('://')) await nodeDisk.makeFolder(store)
   const listen = { host: options.host || listenHostOf(self), port: self.port }
   const server = { host: loopbackOf(self), port: portOf(self, 'client') }
-  return { peers, self, secrets, installation, memoryBytes, openS3, listen, server }
+  return { peers, self, machine, secrets, installation, memoryBytes, openS3, listen, server }
 }
 
 /** Returns the options of one of three hubs. Throws `UsageError`. @internal */

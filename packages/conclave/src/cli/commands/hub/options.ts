@@ -19,6 +19,7 @@ export interface HubValues {
   readonly peers?: string
   readonly self?: string
   readonly memory?: number
+  readonly machine?: string
   readonly connect?: string
   readonly port?: number
   readonly address?: Endpoint
@@ -71,6 +72,10 @@ export function addHubOptions(command: Command): Command {
       '--memory <size>',
       "the memory budget for a hub with --peers (default: all of the machine's or container's memory)",
     ).argParser(size),
+    new Option(
+      '--machine <name>',
+      'the machine that runs this container; hubs with --peers report a risk if two of them name the same',
+    ),
     new Option('--connect <servers>', 'use an existing ZooKeeper ensemble instead of running a server'),
     new Option('--dashboard-host <address>', 'the listen address for the dashboard and metrics').default(
       '127.0.0.1',

@@ -51,10 +51,10 @@ export async function serveHub(values: HubValues, command: Command, signal: Abor
   // The folder's socket admits everybody who can open it, and backups contain the hub's key.
   process.umask(0o077)
   const options = await optionsOf(values, command)
-  const { peers, self, memory } = values
+  const { peers, self, memory, machine } = values
   if (!peers) return runHub(withDashboard(options, values), signal)
 
-  const given = { peers, secret: process.env[SECRET_VARIABLE], self, memoryBytes: memory, openS3 }
+  const given = { peers, secret: process.env[SECRET_VARIABLE], self, machine, memoryBytes: memory, openS3 }
   try {
     await runPeer(options, await resolvePeering(options, given), values, signal)
   } catch (error) {

@@ -34,6 +34,7 @@ export function unusedSettings({ values, config, env, flagVariables }: Given): s
   })
   if (env[SECRET_VARIABLE] && !values.peers)
     sentences.push(`${SECRET_VARIABLE} has no effect without --peers`)
+  if (values.machine && !values.peers) sentences.push('--machine has no effect without --peers')
   const { peers, port } = values
   if (peers && port !== undefined && parsePeers(peers, port).every(peer => peer.port !== port))
     sentences.push('--port has no effect, because --peers names the port of each hub')
