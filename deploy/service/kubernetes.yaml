@@ -22,6 +22,14 @@ spec:
         runAsUser: 1000
         runAsGroup: 1000
         seccompProfile: { type: RuntimeDefault }
+      # Spread the replicas of each version, so that a lost node takes only one.
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: { app.kubernetes.io/name: shop }
+          matchLabelKeys: [pod-template-hash]
       containers:
         - name: shop
           image: registry.example.com/shop:1
@@ -52,6 +60,15 @@ spec:
             - { name: tmp, mountPath: /tmp }
       volumes:
         - { name: tmp, emptyDir: {} }
+---
+# A drain evicts one replica at a time, and waits until its successor is ready.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: { name: shop }
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: { app.kubernetes.io/name: shop }
 ---
 apiVersion: v1
 kind: Service

@@ -12,6 +12,8 @@ const SLOWLY = { everyMs: 500, timeoutMs: 120_000 }
 
 const guide = (text: string): string => blockOf('without-a-hub/kubernetes-nodes', text).trim()
 const INSTALL = guide('storageClass=nfs')
+const STORELESS = blockOf('kubernetes', 'store.enabled=false', 's3').trim()
+const WITH_STORE = blockOf('kubernetes', 'storageClass=nfs').trim()
 /** Making the keys takes most of an installation's time. */
 const QUICK_INSTALL = `${INSTALL} --set secrets.create=false`
 
@@ -114,6 +116,65 @@ test('chart - no change stops a second hub, also in an installation of 0.5.0', a
   await namespace.run('kubectl delete statefulset shop-hub --cascade=orphan')
   await expectRefusals(namespace, { 'hub.image=hub:3': refusal })
   expect(await uids()).toEqual(third)
+})
+
+test('chart - hubs without a store get none by accident, and keep their backups with one', async () => {
+  const namespace = await server.namespace('storeless')
+  await namespace.run(`${STORELESS} --set secrets.create=false`)
+  await expect(namespace.run(`helm upgrade shop ${CHART} --set hub.image=hub:2`)).rejects.toThrow(
+    'have no store',
+  )
+  await expectRefusals(namespace, {
+    'backup.size=1Gi': 'backup.size must stay 100Gi',
+    'hub.memoryRequest=3Gi': 'above the memory limit',
+  })
+  await namespace.run(`${UPGRADE} store.enabled=true,store.storageClass=nfs`)
+  const objects = await namespace.objects('statefulsets,pvc')
+  const [{ args, volumeMounts }] = objects['StatefulSet/shop-hub'].spec.template.spec.containers
+  expect(args).toContain('--store=/store')
+  expect(volumeMounts).toContainEqual({ name: 'backups', mountPath: '/backups' })
+  expect(Object.keys(objects)).not.toContain('PersistentVolumeClaim/shop-backup')
+})
+
+test('chart - a release of 0.9.0 keeps its store and its backups, also without --reuse-values', async () => {
+  const namespace = await server.namespace('kept')
+  await using folder = temporaryFolder()
+  const storage = async () => {
+    const { 'StatefulSet/shop-hub': set, ...claims } = await namespace.objects('statefulsets,pvc')
+    const { containers, volumes } = set.spec.template.spec
+    const uids = ['store', 'backup'].map(name => claims[`PersistentVolumeClaim/shop-${name}`].metadata.uid)
+    return [
+      containers[0].args.filter(arg => /store|backup/.test(arg)),
+      containers[0].volumeMounts,
+      volumes,
+      uids,
+    ]
+  }
+  await namespace.run(`git archive 118ab706 ${CHART} | tar -x -C '${folder.path}'
+    cd '${folder.path}'\n${WITH_STORE}
+    kubectl patch pvc shop-store shop-backup --subresource status -p '{"status":{"phase":"Bound"}}'`)
+  const before = await storage()
+  await namespace.run(
+    `helm upgrade shop ${CHART} --reuse-values\n${WITH_STORE.replace('install', 'upgrade')}`,
+  )
+  await expect(namespace.run(STORELESS.replace('install', 'upgrade'))).rejects.toThrow('Hubs need a store')
+  expect(await storage()).toEqual(before)
+  await expect(namespace.run(`helm uninstall shop\n${STORELESS}`)).rejects.toThrow('Hubs need a store')
+})
+
+test('chart - an installation with a missing class warns, and each refusal names a cure that works', async () => {
+  const namespace = await server.namespace('unbound')
+  const other = `${WITH_STORE.replace('=nfs', '=efs')} --set secrets.create=false`
+  const cureOf = async (command: string): Promise<string> =>
+    /install again: (.*)/.exec(await namespace.run(command).catch(({ stderr }) => stderr))![1]!
+  const notes = await namespace.run(`${WITH_STORE} --set secrets.create=false`)
+  expect(notes).toContain("WARNING: The pods stay Pending unless the storage class 'nfs' exists")
+  const cure = await cureOf(`${UPGRADE} store.enabled=false`)
+  expect(await cureOf(`${UPGRADE} store.storageClass=efs`)).toBe(cure)
+  expect(await cureOf(`helm uninstall shop\n${other}`)).toBe(cure)
+  // This plays the controller that releases a claim without pods.
+  await namespace.run(`kubectl patch pvc shop-store shop-backup -p '{"metadata":{"finalizers":null}}'
+    ${cure}\n${other}`)
 })
 
 test('chart - upgrades and rollbacks keep the number of nodes that an autoscaler has set', async () => {

@@ -1,6 +1,7 @@
 // @module-tag kubernetes
 
-import { readdirSync, readFileSync } from 'node:fs'
+import { chownSync, copyFileSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
 import { eventually, temporaryFolder } from '@conclave/testing'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { folderOf, PROGRAMS } from '../../scripts/programs.mjs'
@@ -20,6 +21,7 @@ console.log(await (await cluster.queue('texts').add('length', 'x'.repeat(300000)
 await cluster.close()`
 
 const guide = (text: string): string => blockOf('kubernetes', text).trim()
+const INSTALL = blockOf('kubernetes', 'store.enabled=false', 's3').trim()
 const inPod = (text: string): string[] => text.split(' -- ')[1]!.split(' ')
 
 const server = new ApiServer()
@@ -155,5 +157,69 @@ test(
     const app = sandboxes.start('app', { image: 'node', command, env, mounts: [] })
     expect([(await app.ended).code, app.stdout], app.stderr).toEqual([0, '300000\n'])
     expect(await secretAfter(3)).toBe(fresh)
+  },
+)
+
+test(
+  'chart - hubs without a store create one cluster, and wait for a restore after losing all volumes',
+  { tags: ['root', 'apache-zookeeper'], timeout: 900_000 },
+  async ({ onTestFailed }) => {
+    const namespace = await server.namespace('laptop')
+    const [values] = /--values \S+\.yaml/.exec(readText('docs/guides/kubernetes.md'))!
+    const notes = await namespace.run(`${INSTALL} ${values}`)
+    const objects = await namespace.objects(KINDS)
+    expect(Object.keys(objects).filter(name => name.startsWith('Persistent'))).toEqual([])
+    const { template, volumeClaimTemplates } = objects['StatefulSet/shop-hub'].spec
+    expect(volumeClaimTemplates.flatMap(({ spec }) => spec.accessModes)).toEqual(
+      Array(2).fill('ReadWriteOnce'),
+    )
+    expect(template.spec.containers[0].resources.requests).toEqual({ cpu: '100m', memory: '384Mi' })
+
+    const names = [0, 1, 2].map(i => `shop-hub-${i}`)
+    await using sandboxes = new Sandboxes(
+      names.map((name, i) => `${name}.shop-peers${i === 0 ? ' shop-hub.laptop.svc' : ''}`),
+    )
+    onTestFailed(() => void process.stderr.write(sandboxes.logs))
+    const start = (name: string) => new Pod(sandboxes, objects, 'StatefulSet/shop-hub', name).start()
+    const startEmpty = async () => {
+      const pods = await Promise.all(names.map(start))
+      for (const pod of pods) {
+        await eventually(() => /^\{.*no hub has data/m.test(pod.process.stderr), SLOWLY)
+        expect(await pod.passes('readinessProbe')).toBe(false)
+      }
+      return pods
+    }
+    const ready = async (pods: Pod[]) => {
+      for (const pod of pods) await eventually(() => pod.passes('readinessProbe'), SLOWLY)
+    }
+    const bootstrap = inPod(/.*hub bootstrap.*/.exec(guide('hub bootstrap'))![0])
+    expect(notes).toContain(bootstrap.join(' '))
+
+    let hubs = await startEmpty()
+    expect((await hubs[0]!.exec(bootstrap)).stderr).toMatch(/^The hub of \S+ may create one cluster/)
+    await ready(hubs)
+    expect((await hubs[0]!.exec(bootstrap)).stderr).toContain('nothing changes')
+    const { stdout } = await hubs[0]!.exec(inPod(guide('conclave status')))
+    expect(stdout).toMatch(/may not survive the loss[^]*shares the machine laptop/)
+    const doctor = await hubs[0]!.exec(['conclave', 'doctor'])
+    expect(doctor.stdout + doctor.stderr).not.toMatch(/^\{/m)
+    const backup = await eventually(
+      () =>
+        names
+          .map(name => sandboxes.volume(`backups-${name}`))
+          .flatMap(folder => readdirSync(folder).map(name => join(folder, name)))
+          .find(file => file.endsWith('.backup')),
+      SLOWLY,
+    )
+
+    const stop = (pod: Pod) => (sandboxes.kill(pod.name), pod.process.ended)
+    await Promise.all(hubs.map(stop))
+    for (const name of names) rmSync(sandboxes.volume(`data-${name}`), { recursive: true })
+    hubs = await startEmpty()
+    const [, target] = /shop-hub-0:\/data(\S+)/.exec(guide('conclave-server.restore'))!
+    copyFileSync(backup, sandboxes.volume('data-shop-hub-0') + target)
+    chownSync(sandboxes.volume('data-shop-hub-0') + target, 1000, 1000)
+    await hubs[0]!.process.terminate(120_000)
+    await ready([await start(names[0]!), ...hubs.slice(1)])
   },
 )

@@ -84,6 +84,16 @@ test(
   },
 )
 
+test('service on Kubernetes - the disruption budget and the spread cover the replicas', async () => {
+  const namespace = await server.namespace('budget')
+  await namespace.run(APPLY.split('\n')[0]!)
+  const objects = await namespace.objects('deployments,pdb')
+  const { metadata, spec } = objects['Deployment/shop'].spec.template
+  const selector = { matchLabels: metadata.labels }
+  expect(objects['PodDisruptionBudget/shop'].spec).toEqual({ maxUnavailable: 1, selector })
+  expect(spec.topologySpreadConstraints).toMatchObject([{ labelSelector: selector }])
+})
+
 test("service on Kubernetes - the Deployment reads the chart's Secret", () => {
   const [reference] = /valueFrom: .*/.exec(blockOf('kubernetes', 'secretKeyRef'))!
   expect(readText('deploy/service/kubernetes.yaml')).toContain(reference)

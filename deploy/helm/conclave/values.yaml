@@ -7,6 +7,8 @@ hub:
   cpuLimit: null
   # The request and the limit. The limits of the cluster follow from it.
   memory: 2Gi
+  # A lower request, for a cluster that stays small. Kubernetes may evict a hub that uses more.
+  memoryRequest: null
   # Each hub's volume holds an hour of writes, and one backup on its way to S3.
   size: 20Gi
   storageClass: ''
@@ -116,6 +118,7 @@ gateway:
 # Long backlogs, old outcomes, and inputs and results of more than 256 KiB go to a volume that all pods share, or to S3.
 store:
   # Whether there is a volume. With S3, it is only needed until its content has moved.
+  # New hubs also run with neither. They then need only ReadWriteOnce volumes, and one `conclave hub bootstrap`.
   enabled: true
   size: 50Gi
   # A class that many machines can mount at once, such as NFS.
@@ -132,6 +135,7 @@ store:
     serviceAccountName: ''
 
 # Hubs use `enabled`, `keep` and the volume. They share it with the store's access mode, and by default with its class.
+# Without a store, each hub has its own volume of this size, by default with the class of `hub`.
 backup:
   enabled: true
   schedule: '17 * * * *'

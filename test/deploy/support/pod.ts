@@ -86,7 +86,11 @@ export class Pod {
   }
 
   #run({ image, command, args = [], env: variables, envFrom = [], volumeMounts }): TestProcess {
-    const fields = { 'metadata.name': this.name, 'status.podIP': this.#sandboxes.addressOf(this.name) }
+    const fields = {
+      'metadata.name': this.name,
+      'spec.nodeName': 'laptop',
+      'status.podIP': this.#sandboxes.addressOf(this.name),
+    }
     const secretOf = ({ name }): Record<string, string> => this.#objects[`Secret/${name}`].data
     const valueOf = ({ fieldRef, secretKeyRef }): string =>
       fieldRef ? fields[fieldRef.fieldPath] : atob(secretOf(secretKeyRef)[secretKeyRef.key]!)

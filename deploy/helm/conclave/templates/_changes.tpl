@@ -16,6 +16,17 @@
 {{ toJson $owners }}
 {{- end }}
 
+{{/* How to get rid of the release's claims that never had a volume. */}}
+{{- define "conclave.unboundCure" -}}
+{{- $names := list -}}
+{{- range list "store" "backup" -}}
+  {{- $name := print $.Release.Name "-" . -}}
+  {{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $name | dig "status" "phase" "" | eq "Pending" }}{{ $names = append $names $name }}{{ end -}}
+{{- end -}}
+{{- $in := print "--namespace " .Release.Namespace -}}
+The claim never had a volume, so deleting it loses nothing. Run this, and install again: helm {{ $in }} uninstall {{ .Release.Name }} --ignore-not-found && kubectl {{ $in }} delete pvc {{ join " " $names }}
+{{- end }}
+
 {{/* Refuses the changes that an installed claim cannot follow. Takes (list $ COMPONENT VALUES). */}}
 {{- define "conclave.checkClaim" -}}
 {{- $ := first . -}}
@@ -23,6 +34,7 @@
 {{- $own := last . -}}
 {{- with lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (print $.Release.Name "-" $key) -}}
   {{- $move := printf "For another volume, copy the files to a new claim, and name it in %s.existingClaim" $key -}}
+  {{- if eq .status.phase "Pending" }}{{ $move = include "conclave.unboundCure" $ }}{{ end -}}
   {{- $class := .spec.storageClassName | default "" -}}
   {{- /* Nobody owns a default class. */ -}}
   {{- $isChosen := regexMatch "\"manager\":\"helm" (include "conclave.owners" (list . "storageClassName")) -}}
@@ -46,30 +58,32 @@
 {{- end -}}
 {{- end }}
 
-{{/* The volume of each pod of a StatefulSet. Kubernetes allows no change of it. Takes (list $ COMPONENT). */}}
-{{- define "conclave.claimTemplates" -}}
+{{/* A volume of each pod of a StatefulSet. Kubernetes allows no change of it. Takes (list $ COMPONENT VOLUME KEY_OF_ITS_VALUES). */}}
+{{- define "conclave.claimTemplate" -}}
 {{- $ := first . -}}
+{{- $name := index . 2 -}}
 {{- $key := last . -}}
 {{- $own := index $.Values $key -}}
-{{- with lookup "apps/v1" "StatefulSet" $.Release.Namespace (print $.Release.Name "-" $key) -}}
-  {{- $spec := (first .spec.volumeClaimTemplates).spec -}}
-  {{- $advice := "a StatefulSet cannot change its volumes. See 'Change a volume' in docs/guides/kubernetes.md" -}}
-  {{- if ne (get $spec "storageClassName") ($own.storageClass | default "") -}}
-    {{- fail (printf "%s.storageClass must stay '%s', because %s" $key (get $spec "storageClassName") $advice) -}}
-  {{- end -}}
-  {{- if ne (include "conclave.bytes" $own.size) (include "conclave.bytes" $spec.resources.requests.storage) -}}
-    {{- fail (printf "%s.size must stay %s, because %s" $key $spec.resources.requests.storage $advice) -}}
+{{- $class := $own.storageClass | default (index $.Values (index . 1)).storageClass | default "" -}}
+{{- range lookup "apps/v1" "StatefulSet" $.Release.Namespace (print $.Release.Name "-" (index . 1)) | dig "spec" "volumeClaimTemplates" list -}}
+  {{- if eq .metadata.name $name -}}
+    {{- $advice := "a StatefulSet cannot change its volumes. See 'Change a volume' in docs/guides/kubernetes.md" -}}
+    {{- if ne (get .spec "storageClassName") $class -}}
+      {{- fail (printf "%s.storageClass must stay '%s', because %s" $key (get .spec "storageClassName") $advice) -}}
+    {{- end -}}
+    {{- if ne (include "conclave.bytes" $own.size) (include "conclave.bytes" .spec.resources.requests.storage) -}}
+      {{- fail (printf "%s.size must stay %s, because %s" $key .spec.resources.requests.storage $advice) -}}
+    {{- end -}}
   {{- end -}}
 {{- end -}}
-volumeClaimTemplates:
-  - metadata: { name: data }
-    spec:
-      accessModes: [ReadWriteOnce]
-      {{- with $own.storageClass }}
-      storageClassName: {{ . | quote }}
-      {{- end }}
-      resources:
-        requests: { storage: {{ $own.size | quote }} }
+- metadata: { name: {{ $name }} }
+  spec:
+    accessModes: [ReadWriteOnce]
+    {{- with $class }}
+    storageClassName: {{ . | quote }}
+    {{- end }}
+    resources:
+      requests: { storage: {{ $own.size | quote }} }
 {{- end }}
 
 {{/*

@@ -35,13 +35,16 @@ labels:
 {{ mul (regexFind "[0-9]+" . | atoi) (hasSuffix "Gi" . | ternary 1024 1) }}
 {{- end }}
 
-{{/* Takes values with `cpu`, `cpuLimit` and `memory`. */}}
+{{/* Takes values with `cpu`, `cpuLimit`, `memory` and `memoryRequest`. */}}
 {{- define "conclave.container" -}}
 {{- if and .cpuLimit (lt (float64 .cpuLimit) (float64 (.cpu | default 0.1))) -}}
   {{- fail (printf "A cpuLimit of %v is below the %v cores that its pods request" .cpuLimit (.cpu | default 0.1)) -}}
 {{- end -}}
+{{- if and .memoryRequest (gt (include "conclave.mebibytes" .memoryRequest | int) (include "conclave.mebibytes" .memory | int)) -}}
+  {{- fail (printf "A memoryRequest of %s is above the memory limit of %s" .memoryRequest .memory) -}}
+{{- end -}}
 resources:
-  requests: { cpu: {{ .cpu | default 0.1 | quote }}, memory: {{ .memory }} }
+  requests: { cpu: {{ .cpu | default 0.1 | quote }}, memory: {{ .memoryRequest | default .memory }} }
   limits: { {{ with .cpuLimit }}cpu: {{ quote . }}, {{ end }}memory: {{ .memory }} }
 securityContext:
   allowPrivilegeEscalation: false

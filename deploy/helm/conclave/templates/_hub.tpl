@@ -11,6 +11,40 @@ With --reuse-values, such a release lacks all newer values, including `hub`.
 {{ if .Values.backup.enabled }}{{ .Values.hub.backupUrl | default (ternary "" .Values.store.s3.url (not (empty .Values.backup.existingClaim))) | default "/backups" }}{{ end }}
 {{- end }}
 
+{{/* The store of the hubs: a URL of S3, the path of the volume, or nothing. */}}
+{{- define "conclave.hubStore" -}}
+{{ .Values.store.s3.url | default (ternary "/store" "" (not (empty .Values.store.enabled))) }}
+{{- end }}
+
+{{/*
+Not empty if each hub has a second volume for backups. Backups fill their volume, so they never share that of the data.
+A StatefulSet cannot change its volumes, so an installed StatefulSet decides.
+*/}}
+{{- define "conclave.hasOwnBackups" -}}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (print .Release.Name "-hub") -}}
+  {{- if gt (len .spec.volumeClaimTemplates) 1 }}true{{ end -}}
+{{- else -}}
+  {{- if and (not (include "conclave.hubStore" $)) (eq (include "conclave.hubBackups" $) "/backups") (not $.Values.backup.existingClaim) }}true{{ end -}}
+{{- end -}}
+{{- end }}
+
+{{/* Refuses to drop a store, and to add a shared volume by accident, as an upgrade without --reuse-values would. */}}
+{{- define "conclave.checkHubStore" -}}
+{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace (print .Release.Name "-hub") -}}
+{{- $hadStore := dig "spec" "template" "spec" "containers" list $set | toJson | contains "\"--store=" -}}
+{{- $phase := lookup "v1" "PersistentVolumeClaim" .Release.Namespace (print .Release.Name "-store") | dig "status" "phase" "" -}}
+{{- if include "conclave.hubStore" . -}}
+  {{- if and $set (not $hadStore) .Values.store.enabled (not .Values.store.storageClass) (not .Values.store.existingClaim) -}}
+    {{- fail "These hubs have no store, so pass --reuse-values or --set store.enabled=false. To add a store on a volume, name its class in store.storageClass" -}}
+  {{- end -}}
+{{- else if or $hadStore (has $phase (list "Bound" "Lost")) -}}
+  {{- $cure := eq $phase "Pending" | ternary (print ". " (include "conclave.unboundCure" .)) "" -}}
+  {{- fail (print "Hubs need a store once they have had one: set store.s3.url, or leave store.enabled on" $cure) -}}
+{{- else if and (eq (include "conclave.hubBackups" .) "/backups") (not .Values.backup.existingClaim) (not (include "conclave.hasOwnBackups" .)) -}}
+  {{- fail "These hubs have no volumes for backups, and a StatefulSet cannot change its volumes. See 'Change a volume' in docs/guides/kubernetes.md" -}}
+{{- end -}}
+{{- end }}
+
 {{/* Turns hexadecimal digits into Base64url. Three digits make two characters. */}}
 {{- define "conclave.base64url" -}}
 {{- $alphabet := splitList "" "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_" -}}

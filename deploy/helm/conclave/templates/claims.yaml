@@ -3,7 +3,7 @@
 {{- if and (eq $name "backup") (include "conclave.hasHubs" $) }}
   {{- /* All hubs mount this volume, as they mount the store. */}}
   {{- $own = deepCopy $own }}
-  {{- $_ := set $own "enabled" (eq (include "conclave.hubBackups" $) "/backups") }}
+  {{- $_ := set $own "enabled" (and (eq (include "conclave.hubBackups" $) "/backups") (not (include "conclave.hasOwnBackups" $))) }}
   {{- $_ := set $own "accessMode" $.Values.store.accessMode }}
   {{- $_ := set $own "storageClass" ($own.storageClass | default $.Values.store.storageClass) }}
 {{- end }}

@@ -5,9 +5,7 @@
 {{- $peers := print .Release.Name "-peers" }}
 {{- $cluster := include "conclave.cluster" . }}
 {{- if lt (include "conclave.mebibytes" $own.memory | int) 1536 }}{{ fail "hub.memory must be at least 1536Mi" }}{{ end }}
-{{- if not (or .Values.store.enabled .Values.store.s3.url) }}
-  {{- fail "Hubs need a store: set store.s3.url, or leave store.enabled on" }}
-{{- end }}
+{{- include "conclave.checkHubStore" . }}
 {{- if and .Values.store.enabled $own.separateMachines (eq .Values.store.accessMode "ReadWriteOnce") }}
   {{- fail "Hubs on separate machines cannot share a volume with store.accessMode=ReadWriteOnce" }}
 {{- end }}
@@ -47,7 +45,11 @@ spec:
   {{- /* A hub reads its Secret only at its start. */}}
   {{- $annotations := dict "conclave/secrets" (toString .Values.secrets.generation) }}
   {{- include "conclave.quorumPods" (list $ "hub" 3 $annotations (include "conclave.hubPod" . | trim)) | nindent 2 }}
-  {{- include "conclave.claimTemplates" $self | nindent 2 }}
+  volumeClaimTemplates:
+    {{- include "conclave.claimTemplate" (list $ "hub" "data" "hub") | nindent 4 }}
+    {{- if include "conclave.hasOwnBackups" . }}
+    {{- include "conclave.claimTemplate" (list $ "hub" "backups" "backup") | nindent 4 }}
+    {{- end }}
 ---
 {{ include "conclave.budget" $self }}
 {{- end }}
@@ -58,6 +60,7 @@ spec:
 {{- $name := print .Release.Name "-hub" }}
 {{- $peers := print .Release.Name "-peers" }}
 {{- $backups := include "conclave.hubBackups" . }}
+{{- $sharesBackups := and (eq $backups "/backups") (or .Values.backup.existingClaim (not (include "conclave.hasOwnBackups" .))) }}
 {{- include "conclave.podWithStore" (list $ $own) | nindent 0 }}
 {{- include "conclave.spread" $self | nindent 0 }}
 {{- if $own.separateMachines }}{{ include "conclave.separateMachines" $self | nindent 0 }}{{ end }}
@@ -76,7 +79,11 @@ containers:
       - {{ print "--dashboard-host=" $own.listenAddress | quote }}
       - --cluster={{ include "conclave.cluster" . }}
       - --memory={{ include "conclave.mebibytes" $own.memory }}MiB
-      - {{ .Values.store.s3.url | default "/store" | print "--store=" | quote }}
+      # A variable would also apply to the commands of `kubectl exec`.
+      - --log-format=json
+      {{- with include "conclave.hubStore" . }}
+      - {{ print "--store=" . | quote }}
+      {{- end }}
       {{- with $backups }}
       - {{ print "--backups=" . | quote }}
       - --backup-every={{ $own.backupEvery }}
@@ -87,7 +94,10 @@ containers:
       {{- end }}
     env:
       - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
-      - { name: CONCLAVE_LOG_FORMAT, value: json }
+      {{- if not $own.separateMachines }}
+      # Images up to 0.9.0 would refuse the flag.
+      - { name: CONCLAVE_HUB_MACHINE, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }
+      {{- end }}
       # For commands in this pod.
       - { name: CONCLAVE_CONNECT, valueFrom: { secretKeyRef: { name: {{ .Release.Name }}-operator, key: url, optional: true } } }
     {{- include "conclave.envFrom" (list $ (prepend $own.envFrom (dict "secretRef" (dict "name" $name)))) | nindent 4 }}
@@ -106,11 +116,11 @@ containers:
       - { name: store, mountPath: /store }
       {{- end }}
       {{- if eq $backups "/backups" }}
-      - { name: backup, mountPath: /backups }
+      - { name: {{ if $sharesBackups }}backup{{ else }}backups{{ end }}, mountPath: /backups }
       {{- end }}
 volumes:
   - { name: tmp, emptyDir: {} }
-  {{- range $key, $isUsed := dict "store" .Values.store.enabled "backup" (eq $backups "/backups") }}
+  {{- range $key, $isUsed := dict "store" .Values.store.enabled "backup" $sharesBackups }}
   {{- if $isUsed }}
   - name: {{ $key }}
     persistentVolumeClaim:

@@ -47,7 +47,7 @@ spec:
   {{- $settings := print (include "conclave.zooCfg" .) (.Files.Glob "scripts/*.sh").AsConfig | sha256sum }}
   {{- $annotations := dict "conclave/settings" $settings "conclave/certificates" (toString .Values.secrets.generation) }}
   {{- include "conclave.quorumPods" (list $ "zookeeper" $own.replicas $annotations (include "conclave.zookeeperPod" . | trim)) | nindent 2 }}
-  {{- include "conclave.claimTemplates" $self | nindent 2 }}
+  volumeClaimTemplates: {{- include "conclave.claimTemplate" (list $ "zookeeper" "data" "zookeeper") | nindent 4 }}
 ---
 {{ include "conclave.budget" $self }}
 {{- end }}
