@@ -1,10 +1,21 @@
 # An image for your application, its nodes and its hub. Copy this file, .dockerignore and Conclave's tarball into your project.
+FROM node:24-slim AS project
+WORKDIR /project
+COPY . rest
+# The installation gets its own files, so that Docker's cache skips it after an edit of the sources.
+# With workspaces, local packages, patches or install scripts, it may need any file.
+RUN if sed -E 's/"conclave" *: *"[^"]*"//' rest/package.json | cat - rest/pnpm-workspace.yaml 2>/dev/null \
+    | grep -Eq '"workspaces"|^packages:|install" *:|[Pp]atch|(file|link|portal):|: *"\.\.?/[^."]*"' || [ -e rest/binding.gyp ]; \
+  then mv rest install && mkdir rest; \
+  else mkdir install && cd rest && for name in package.json package-lock.json npm-shrinkwrap.json pnpm-*.yaml .pnpmfile.* \
+    yarn.lock .yarn .yarnrc* bun.lock* bunfig.toml .npmrc conclave-*.tgz patches prisma; \
+    do [ ! -e "$name" ] || mv "$name" ../install; done; fi
+
 FROM node:24-slim
 # A new volume of Docker gets the owner of the folder that it covers.
 RUN install -d -o node -g node /data /store /backups
 WORKDIR /app
-# An installation may need any file: workspaces, patches, or the settings of the package manager.
-COPY . .
+COPY --from=project /project/install .
 RUN test -f conclave-[0-9]*.tgz || { echo 'Copy exactly one conclave-VERSION.tgz into the project.' >&2; exit 1; }
 # The project may name a tarball or a clone outside the image. The script `prepare` needs development tools, such as husky.
 # npm and npx refuse to run while `devEngines` names another package manager or Node.js version.
@@ -23,5 +34,6 @@ RUN export HOME="$(mktemp -d)" DO_NOT_TRACK=1 YARN_ENABLE_TELEMETRY=0 npm_config
   elif [ -f yarn.lock ]; then npx --yes "yarn@${version:-1}" install --production; \
   else npm install --omit=dev --no-audit --no-fund; fi \
   && rm -rf "$HOME"
+COPY --from=project /project/rest .
 ENV PATH=/app/node_modules/.bin:$PATH
 USER 1000:1000

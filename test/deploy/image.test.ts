@@ -37,21 +37,22 @@ function envOf(HOME: string): Record<string, string> {
   }
 }
 
-/** Runs the steps after `WORKDIR`, and then a command. */
+/** Runs the steps after `WORKDIR` in both stages, and then a command. */
 function runInImage(
   project: Project,
   command: string,
   env = envOf(project.beside('builder')),
 ): Promise<string> {
-  const [context, cwd] = [contextOf(project), project.beside('image')]
+  const [context, stage, image] = [contextOf(project), project.beside('stage'), project.beside('image')]
   const steps = readText('deploy/Dockerfile')
-    .split('WORKDIR /app\n')[1]!
-    .replaceAll(/^ENV (.*)\/app/gm, `export $1${cwd}`)
-    .replaceAll(/^COPY (.*) \S+$/gm, `(cd ${context}; cp -r $1 ${cwd})`)
+    .replaceAll(/^FROM [^]*?^WORKDIR (.*)/gm, (_, path) => `cd ${path === '/app' ? image : stage}`)
+    .replaceAll(/^ENV (.*)\/app/gm, `export $1${image}`)
+    .replaceAll(/^COPY --from=project \/project(\S+)/gm, `cp -r ${stage}$1/.`)
+    .replaceAll(/^COPY \./gm, `cp -r ${context}`)
     .replaceAll(/^RUN ((?:.*\\\n)*.*)/gm, '($1) || exit')
     .replaceAll(/^USER .*/gm, '')
-  mkdirSync(cwd)
-  return shell(steps + command, { cwd, env })
+  for (const folder of [stage, image]) mkdirSync(folder)
+  return shell(steps + command, { cwd: project.folder, env })
 }
 
 /** A package without dependencies stands in for Conclave, so that an empty cache needs no registry. */
@@ -92,6 +93,28 @@ test('image - ignores the Node.js and npm versions in devEngines', async () => {
   project.write({ 'package.json': JSON.stringify({ devEngines, scripts: { start: 'conclave' } }) })
   expect(await runInImage(project, 'npm start')).toMatch(/^from the tarball$/m)
 })
+
+test.each([
+  [{ main: './app.js', dependencies: { conclave: 'file:../conclave.tgz' } }, false],
+  [{ workspaces: ['lib'] }, true],
+  [{ dependencies: { lib: 'file:lib' } }, true],
+  [{ dependencies: { lib: './lib' } }, true],
+  [{ scripts: { postinstall: 'node app.js' } }, true],
+])(
+  'image - with the manifest %j, the installation depends on the sources: %s',
+  async (manifest, isNeeded) => {
+    await using project = new Project()
+    await installFrom(project, `~/conclave/release/conclave-${version}.tgz`)
+    rmSync(join(project.folder, 'package-lock.json'))
+    project.write({
+      'package.json': JSON.stringify(manifest),
+      'app.js': "console.log('the application runs')",
+      'lib/package.json': JSON.stringify({ name: 'lib', version: '1.0.0' }),
+    })
+    expect(await runInImage(project, 'node app.js')).toContain('the application runs')
+    expect(existsSync(project.beside('stage/install/app.js'))).toBe(isNeeded)
+  },
+)
 
 /** With `init`, the manager's own defaults make the project. `fields` go into package.json. */
 const MANAGERS = [
