@@ -223,3 +223,16 @@ test(
     await ready([await start(names[0]!), ...hubs.slice(1)])
   },
 )
+
+test('chart - a hub explains a volume that root owns', { tags: ['root', 'apache-zookeeper'] }, async () => {
+  const namespace = await server.namespace('owners')
+  await namespace.run(INSTALL)
+  const objects = await namespace.objects(KINDS)
+  await using sandboxes = new Sandboxes(['shop-hub-0.shop-peers'])
+  for (const volume of ['data', 'backups']) {
+    const pod = new Pod(sandboxes, objects, 'StatefulSet/shop-hub', 'shop-hub-0')
+    chownSync(sandboxes.volume(`${volume}-shop-hub-0`), 0, 0)
+    await (await pod.start()).process.ended
+    expect(pod.process.stderr).toMatch(new RegExp(`(?=.*/${volume})(?=.*user 1000).*the owner of`))
+  }
+})

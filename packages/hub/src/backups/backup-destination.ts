@@ -45,7 +45,9 @@ export async function openBackupDestination(place: string, bucket: BucketAccess)
     await mkdir(place, { recursive: true, mode: 0o700 })
     await access(place, constants.W_OK)
   } catch (error) {
-    throw new UsageError(`backups cannot be written to ${place} (${codeOf(error)})`, error)
+    const user = process.getuid === undefined ? 'this user' : `user ${process.getuid()}`
+    const remedy = codeOf(error) === 'EACCES' ? `: make ${user} the owner of that folder or volume` : ''
+    throw new UsageError(`backups cannot be written to ${place} (${codeOf(error)})${remedy}`, error)
   }
   return {
     list: () => readdir(place),

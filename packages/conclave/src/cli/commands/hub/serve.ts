@@ -40,6 +40,7 @@ import { print } from '../../terminal/line-writer.ts'
 import { say } from '../../terminal/output.ts'
 import { ACCESS_VARIABLE, KEY_VARIABLE, portNumber, type HubValues } from './options.ts'
 import { stagedBackupOf } from './staged-backup.ts'
+import { explainDeniedPath } from './denied-path.ts'
 import { explainTakenPort } from './taken-port.ts'
 import { unusedSettings } from './unused-settings.ts'
 import { dataFolderOf } from './with-access.ts'
@@ -52,12 +53,16 @@ export async function serveHub(values: HubValues, command: Command, signal: Abor
   process.umask(0o077)
   const options = await optionsOf(values, command)
   const { peers, self, memory, machine } = values
-  if (!peers) return runHub(withDashboard(options, values), signal)
+  if (!peers)
+    return runHub(withDashboard(options, values), signal).catch((error: unknown) =>
+      Promise.reject(explainDeniedPath(error)),
+    )
 
   const given = { peers, secret: process.env[SECRET_VARIABLE], self, machine, memoryBytes: memory, openS3 }
   try {
     await runPeer(options, await resolvePeering(options, given), values, signal)
-  } catch (error) {
+  } catch (cause) {
+    const error = explainDeniedPath(cause)
     await tellFailure(given, options.port, error)
     throw error
   }
@@ -123,7 +128,9 @@ function collectLessOften(): void {
 
 /** A single hub leaves this to its embedded server. */
 async function lockFolder(dataDir: string): Promise<AsyncDisposable> {
-  await nodeDisk.makeFolder(dataDir).catch((error: unknown) => Promise.reject(unusableFolder(dataDir, error)))
+  await nodeDisk.makeFolder(dataDir).catch((error: unknown) => {
+    throw codeOf(error) === 'EACCES' ? error : unusableFolder(dataDir, error)
+  })
   return lockData(dataDir).catch((error: unknown) => {
     throw codeOf(error) === 'ENOSPC' || codeOf(error) === 'EDQUOT' ? unusableFolder(dataDir, error) : error
   })
