@@ -25,6 +25,7 @@ export const PROGRAMS = {
   bun: { npm: ['bun@1.5.0'], isForTests: true },
   compose: { conda: ['docker-compose'], isForTests: true },
   consul: { conda: ['consul'], isForTests: true },
+  containers: { debian: ['buildah', 'containerd', 'containernetworking-plugins', 'debootstrap', 'runc'] },
   deno: { conda: ['deno'], isForTests: true },
   dig: { debian: ['bind9-dnsutils'], isForTests: true },
   frameworks: {
@@ -47,6 +48,7 @@ export const PROGRAMS = {
   haproxy: { debian: ['haproxy'], isForTests: true },
   // Only its source, which has its schemas.
   keda: { go: ['github.com/kedacore/keda/v2@v2.20.2'], isForTests: true },
+  kubelet: { conda: ['kubernetes-node', 'coredns'] },
   kubernetes: {
     conda: ['kubernetes-helm', 'kubernetes-client', 'kubernetes-server', 'etcd'],
     isForTests: true,

@@ -12,12 +12,22 @@ const CUSTOM_KINDS = [
   ['monitoring.coreos.com', 'v1', 'PrometheusRule'],
 ] as const
 
-/** A real `kube-apiserver` with its etcd, on the loopback address. No kubelet acts on its objects. */
+/** A real `kube-apiserver` with its etcd. It starts no kubelet. */
 export class ApiServer implements AsyncDisposable {
   readonly #folder = new TemporaryFolder()
   readonly #token = randomUUID()
   readonly #processes: TestProcess[] = []
+  readonly #address: string
   #port = 0
+
+  constructor(address = '127.0.0.1') {
+    this.#address = address
+  }
+
+  /** The file with an administrator's access. */
+  get kubeconfig(): string {
+    return this.#path('default.config')
+  }
 
   async start(): Promise<void> {
     const [clients, peers] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`]
@@ -35,8 +45,9 @@ export class ApiServer implements AsyncDisposable {
     await eventually(async () => (await fetch(`${clients}/health`)).ok, { everyMs: 100 })
     const server = this.#run('kube-apiserver', {
       'etcd-servers': clients,
-      'bind-address': '127.0.0.1',
-      'advertise-address': '127.0.0.1',
+      'bind-address': this.#address,
+      'advertise-address': this.#address,
+      'kubelet-preferred-address-types': 'InternalIP',
       'endpoint-reconciler-type': 'none',
       'secure-port': this.#port,
       'cert-dir': this.#path('certificates'),
@@ -60,7 +71,7 @@ export class ApiServer implements AsyncDisposable {
   /** Starts the controllers that create pods, count quotas and scale. They open no port. */
   startControllers(): TestProcess {
     return this.#run('kube-controller-manager', {
-      kubeconfig: this.#path('default.config'),
+      kubeconfig: this.kubeconfig,
       controllers:
         'deployment,replicaset,statefulset,job,resourcequota,horizontalpodautoscaling,garbagecollector',
       'secure-port': 0,
@@ -84,7 +95,7 @@ export class ApiServer implements AsyncDisposable {
 
   #in(namespace: string): Namespace {
     const cluster = {
-      server: `https://127.0.0.1:${this.#port}`,
+      server: `https://${this.#address}:${this.#port}`,
       'certificate-authority': this.#path('certificates/apiserver.crt'),
     }
     const config = {
