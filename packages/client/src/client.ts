@@ -18,6 +18,7 @@ import type { ClientMetrics } from './metrics.ts'
 import { Operations, type CreateOptions, type RequestOptions } from './operations.ts'
 import { resolveOptions, type ConnectOptions, type ResolvedOptions } from './options.ts'
 import { outsideRequests } from './shedding/request-context.ts'
+import { followEndlessConnections } from './shutdown/endless-connections.ts'
 import { exitOnSignal } from './shutdown/exit-on-signal.ts'
 import { Shutdown } from './shutdown/shutdown.ts'
 import { PersistentWatch, type PersistentWatchOptions } from './watches/persistent-watch.ts'
@@ -57,8 +58,8 @@ export class ZooKeeper extends Operations {
     this.#options = options
     this.#hosts = hosts
     this.#session = session
-    const { platform, logger, drainTimeoutMs } = options
-    this.#shutdown = new Shutdown(platform, { clock: platform.clock, logger, drainTimeoutMs })
+    const { platform } = options
+    this.#shutdown = new Shutdown(platform, { ...options, clock: platform.clock })
     verifiers.set(platform, znodes => session.pipeline.verifier.add(znodes, path => root.prepend(path)))
     this.#history = new StateHistory({ state: 'connecting' })
     this.#session.events.on('state', change => this.#history.add(change))
@@ -81,6 +82,10 @@ export class ZooKeeper extends Operations {
     const { signal, establishTimeoutMs, waitForServer, platform } = this.#options
     if (signal?.aborted === true) throw new AbortedError({ operation: 'connect', cause: signal.reason })
     if (this.#options.closeOnSignal !== false) this.#closeOnSignal(this.#options.closeOnSignal)
+    if (this.#options.closeWebSockets) {
+      const unfollow = followEndlessConnections()
+      this.on('state', ({ state }) => state === 'closed' && unfollow())
+    }
     if (!waitForServer) return this.#session.start()
     await new Promise<void>((resolve, reject) => {
       const finish = (error?: Error): void => {
@@ -126,9 +131,12 @@ export class ZooKeeper extends Operations {
   }
 
   #closeOnSignal(ownShutdown: true | (() => unknown)): void {
-    const forget = exitOnSignal(async () => {
+    const forget = exitOnSignal(async signal => {
       await this.#shutdown.beginExit()
-      if (ownShutdown !== true) await this.#shutdown.within("the program's own shutdown", ownShutdown)
+      if (ownShutdown !== true)
+        await this.#shutdown.within("the program's own shutdown", () =>
+          this.#shutdown.callHook(ownShutdown, signal),
+        )
       await this.close()
     })
     this.on('state', ({ state }) => state === 'closed' && forget())

@@ -56,7 +56,18 @@ export interface ConnectOptions {
    * once. A function runs after the instances have left the registry, and before the rights are handed over. The client waits
    * for it for up to `drainTimeoutMs`. Default `false`.
    */
-  readonly closeOnSignal?: boolean | (() => unknown) | undefined
+  readonly closeOnSignal?: boolean | (() => unknown) | ((signal?: NodeJS.Signals) => unknown) | undefined
+  /**
+   * Whether the function of `closeOnSignal` gets the signal, such as `'SIGTERM'`. Then write `() => app.close()` if `close` takes
+   * another argument. Default `false`, and `true` with `defaults`.
+   */
+  readonly passSignal?: boolean | undefined
+  /**
+   * Whether a shutdown ends WebSockets, event streams and Socket.IO's long polls without waiting for them, so that their clients
+   * reconnect. On a registered server they end right after the notice. During `closeOnSignal`, they also end on any other server
+   * that stops listening. Default `false`, and `true` with `defaults`.
+   */
+  readonly closeWebSockets?: boolean | undefined
   /**
    * Keeps an outage of the servers from filling the stable port of `up --listen`. Once this replica has half of `--max-pending`,
    * the adds, locks and other calls of open HTTP requests reject with `ConnectionLossError` instead of waiting.
@@ -156,6 +167,8 @@ export function resolveOptions(options: ConnectOptions, target?: ConnectTarget):
     closeTimeoutMs: shortMs,
     drainTimeoutMs: DRAIN_TIMEOUT_MS,
     closeOnSignal: false,
+    passSignal: false,
+    closeWebSockets: false,
     shedLoad: false,
     shortLease: false,
     chroot: '/',
@@ -186,8 +199,9 @@ export function resolveOptions(options: ConnectOptions, target?: ConnectTarget):
   if (!['boolean', 'function'].includes(typeof resolved.closeOnSignal)) {
     throw new UsageError('closeOnSignal must be true, false or a function')
   }
-  if (typeof resolved.shedLoad !== 'boolean') throw new UsageError('shedLoad must be true or false')
-  if (typeof resolved.shortLease !== 'boolean') throw new UsageError('shortLease must be true or false')
+  for (const name of ['passSignal', 'closeWebSockets', 'shedLoad', 'shortLease'] as const) {
+    if (typeof resolved[name] !== 'boolean') throw new UsageError(`${name} must be true or false`)
+  }
   if (resolved.shortLease && session !== undefined)
     throw new UsageError(
       'shortLease excludes the option session: a short lease cannot move to another client',

@@ -16,6 +16,8 @@ export interface ClosableServer {
 
 /** A server that can close its own port early, because the running tasks of its process get another port. */
 export interface TaskServer extends ClosableServer {
+  /** The server behind this adapter. */
+  readonly original?: object
   /** Those of the server behind this adapter. */
   readonly http2Sessions?: Http2Sessions
   openTaskPort?(runningTasks: Promise<void>): Promise<Endpoint | undefined>
@@ -91,9 +93,10 @@ async function serveRunningTasks(
   return own !== undefined
 }
 
-async function finishRequests(zk: ZooKeeper, server: ClosableServer, hasTaskPort: boolean): Promise<void> {
+async function finishRequests(zk: ZooKeeper, server: TaskServer, hasTaskPort: boolean): Promise<void> {
   const shutdown = shutdownOf(zk)
   const { clock, drainTimeoutMs } = shutdown.settings
+  const stopEnding = shutdown.endWebSockets(each => each === (server.original ?? server))
   let limitMs = drainTimeoutMs
   if (shutdown.runningTasks !== undefined && !hasTaskPort) {
     const startMs = clock.nowMs()
@@ -114,6 +117,7 @@ async function finishRequests(zk: ZooKeeper, server: ClosableServer, hasTaskPort
     limitMs,
   )
   timer?.cancel()
+  stopEnding()
   await shutdown.runningTasks
   server.closeAllConnections?.()
   sessionsOf(server).destroy()

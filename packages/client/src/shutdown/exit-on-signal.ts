@@ -1,6 +1,6 @@
 import { codeOf, exitCodeOf, onStopSignal } from '@conclave/core'
 
-type Close = () => Promise<void>
+type Close = (signal: NodeJS.Signals) => Promise<void>
 
 /** One for each client and node in this process that has `closeOnSignal`. */
 const closers = new Set<Close>()
@@ -19,7 +19,7 @@ const SIGNAL_EXIT_CODES = (['SIGTERM', 'SIGINT', 'SIGHUP'] as const).map(exitCod
  */
 export function exitOnSignal(
   close: Close,
-  listen: (stop: () => void) => () => void = onStopSignal,
+  listen: (stop: (signal?: NodeJS.Signals) => void) => () => void = onStopSignal,
 ): () => void {
   closers.add(close)
   stopListening ??= listen(closeAll)
@@ -31,10 +31,10 @@ export function exitOnSignal(
   }
 }
 
-function closeAll(): void {
+function closeAll(signal: NodeJS.Signals = 'SIGTERM'): void {
   process.off('uncaughtException', ignoreEndedWait).on('uncaughtException', ignoreEndedWait)
   process.off('exit', reportSecondSignal).on('exit', reportSecondSignal)
-  void Promise.allSettled([...closers].map(close => close())).then(() => process.exit())
+  void Promise.allSettled([...closers].map(close => close(signal))).then(() => process.exit())
 }
 
 /** A framework may send the second signal by itself. `emitWarning` would be too late here, because it is asynchronous. */

@@ -1,3 +1,5 @@
+import { AsyncLocalStorage } from 'node:async_hooks'
+import type { Server } from 'node:net'
 import { inspect } from 'node:util'
 import {
   deferred,
@@ -9,7 +11,9 @@ import {
   type Clock,
   type LogFields,
   type Logger,
+  type Timer,
 } from '@conclave/core'
+import { endEndlessConnections, serversWithEndlessConnections } from './endless-connections.ts'
 import { OpenRequests } from './open-requests.ts'
 
 /**
@@ -22,6 +26,9 @@ const STEPS = ['leave', 'finish', 'handOver', 'end'] as const
 
 export const DRAIN_TIMEOUT_MS = 10_000
 
+/** How often a shutdown looks for WebSockets to end. */
+const SWEEP_MS = 50
+
 type Step = (typeof STEPS)[number]
 
 /** Must limit its own duration, and must not reject. */
@@ -31,10 +38,15 @@ interface Settings {
   readonly clock: Clock
   readonly logger: Logger
   readonly drainTimeoutMs: number
+  readonly closeWebSockets?: boolean
+  readonly passSignal?: boolean
 }
 
 /** By the `platform` of the client, which each client has for itself. So a proxy of the client finds it, too. */
 const shutdowns = new WeakMap<object, Shutdown>()
+
+/** Marks the code that the program's function for `closeOnSignal` has started. */
+const hooks = new AsyncLocalStorage<Shutdown>()
 
 /** What happens before a client ends its session. Recipes add their actions, so the client knows no recipe. */
 export class Shutdown {
@@ -43,6 +55,8 @@ export class Shutdown {
   warnsAloud = false
   /** Set while a closing connection waits for its running tasks, which may call the servers of their own process. */
   runningTasks: Promise<void> | undefined
+  /** Set while a framework runs its shutdown hooks. It closes the connection after the last hook. */
+  awaitsFramework = false
   /** The signals of the functions that hold a lease. Whatever waits with such a signal ends at the hand-over. */
   readonly leaseSignals: WeakSet<AbortSignal> = new WeakSet()
   readonly requests: OpenRequests = new OpenRequests()
@@ -68,6 +82,11 @@ export class Shutdown {
     return this.#endsProcess
   }
 
+  /** Whether the caller is a hook, which the shutdown awaits before it closes the connection. */
+  get isInHook(): boolean {
+    return this.awaitsFramework || hooks.getStore() === this
+  }
+
   /** Whether an action waits for this step. */
   has(step: Step): boolean {
     return [...this.#actions.values()].includes(step)
@@ -86,7 +105,28 @@ export class Shutdown {
   /** Runs the steps that come before the program's own function for `closeOnSignal`. */
   beginExit(): Promise<void> {
     this.#endsProcess = true
+    this.endWebSockets(server => !server.listening)
     return this.runThrough('finish')
+  }
+
+  /** Calls the program's function for `closeOnSignal`. */
+  callHook(hook: (signal?: NodeJS.Signals) => unknown, signal: NodeJS.Signals): unknown {
+    // A server calls back from `close` in the async context of its last connection.
+    for (const server of new Set([...this.requests.busyServers, ...serversWithEndlessConnections()]))
+      server.prependOnceListener('close', () => hooks.enterWith(this))
+    return hooks.run(this, () => (this.settings.passSignal === true ? hook(signal) : hook()))
+  }
+
+  /** With `closeWebSockets`, keeps ending the endless connections of the servers that are due. The returned function stops that. */
+  endWebSockets(isDue: (server: Server) => boolean): () => void {
+    const { clock, closeWebSockets } = this.settings
+    let timer: Timer | undefined
+    const sweep = (): void => {
+      endEndlessConnections(clock, isDue)
+      timer = clock.setTimer(SWEEP_MS, sweep, { unref: true })
+    }
+    if (closeWebSockets === true) sweep()
+    return () => timer?.cancel()
   }
 
   /** Runs the steps up to `last`. Each step runs once, however many callers there are. */

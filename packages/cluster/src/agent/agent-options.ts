@@ -126,6 +126,8 @@ const OPTIONS: OptionNames<AgentOptions & CommandAgentOptions> = {
   tls: true,
   maxStallMs: true,
   shedLoad: true,
+  passSignal: true,
+  closeWebSockets: true,
   shortLease: true,
   waitForRestart: true,
 }

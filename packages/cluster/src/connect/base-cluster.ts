@@ -1,4 +1,4 @@
-import { closedClusterError, outsideRequests, sheddable, type ZooKeeper } from '@conclave/client'
+import { closedClusterError, outsideRequests, sheddable, shutdownOf, type ZooKeeper } from '@conclave/client'
 import { Lifecycle } from '@conclave/core'
 import {
   reportFallenTokens,
@@ -214,6 +214,8 @@ export abstract class BaseCluster<Tasks> {
   }
 
   async close(options: CloseWorkerOptions | boolean = {}): Promise<void> {
+    // The shutdown waits for its hook, and closes the connection afterwards.
+    if (shutdownOf(this.zk).isInHook) return
     const disconnect = (): Promise<void> => this.#lifecycle.close(() => this.disconnect(this.#queues.close()))
     const steps = { afterTasks: () => this.#shutdown?.finish(), disconnect }
     const closing = this.#workers.isUsed ? this.#workers.close(options, steps) : undefined

@@ -14,9 +14,10 @@ import { CLOSE_TIMEOUT_MS } from './options.ts'
 export interface ShutdownOptions {
   /**
    * On SIGTERM, SIGHUP and Ctrl-C, the connection closes gracefully, and the process exits with code 0. A second signal ends
-   * the process at once. A function runs after the requests and tasks have finished, and before leases and queues close. Default `false`.
+   * the process at once. A function runs after the requests and tasks have finished, and before leases and queues close.
+   * Inside it, `cluster.close()` resolves at once. See also `passSignal`. Default `false`.
    */
-  readonly closeOnSignal?: boolean | (() => unknown) | undefined
+  readonly closeOnSignal?: boolean | (() => unknown) | ((signal?: NodeJS.Signals) => unknown) | undefined
   /** How long each step of a shutdown waits for requests, tasks and the program's functions, in milliseconds. Default 10,000. */
   readonly drainTimeoutMs?: number | undefined
   /**
@@ -63,6 +64,7 @@ export class ConnectionShutdown {
   readonly #tasksFinished = deferred()
   #finished: Promise<void> | undefined
   #startedAtMs: number | undefined
+  #signal: NodeJS.Signals | undefined
 
   constructor(connection: Connection, options: ShutdownOptions) {
     this.#connection = connection
@@ -71,7 +73,7 @@ export class ConnectionShutdown {
     this.#steps.limitStreams = () => this.#limitStreams()
     if (options.closeOnSignal === undefined || options.closeOnSignal === false) return
     this.#steps.warnsAloud = true
-    const forget = exitOnSignal(() => this.#closeWithinDeadline())
+    const forget = exitOnSignal(signal => this.#closeWithinDeadline(signal))
     // The program's own function may wait for the requests of a server that it has not registered.
     const unfollow = options.closeOnSignal === true ? undefined : this.#steps.requests.followAllServers()
     connection.zk.on('state', ({ state }) => {
@@ -102,7 +104,9 @@ export class ConnectionShutdown {
     await steps.runThrough('leave')
     const cancelLimit = this.#limitStreams()
     await steps.runThrough('finish')
-    if (steps.endsProcess) await steps.within("the program's own shutdown", () => this.#runOwnFunction())
+    const signal = this.#signal
+    if (signal !== undefined)
+      await steps.within("the program's own shutdown", () => this.#runOwnFunction(signal))
     steps.add('handOver', () => this.#connection.endStreams())
     await steps.runThrough('end')
     cancelLimit()
@@ -141,17 +145,18 @@ export class ConnectionShutdown {
     })
   }
 
-  async #runOwnFunction(): Promise<void> {
+  async #runOwnFunction(signal: NodeJS.Signals): Promise<void> {
     const { closeOnSignal } = this.#options
     try {
-      if (typeof closeOnSignal === 'function') await closeOnSignal()
+      if (typeof closeOnSignal === 'function') await this.#steps.callHook(closeOnSignal, signal)
     } catch (error) {
       process.exitCode = 1
       this.#steps.warn(`the closeOnSignal function has failed: ${messageOf(error)}`)
     }
   }
 
-  async #closeWithinDeadline(): Promise<void> {
+  async #closeWithinDeadline(signal: NodeJS.Signals): Promise<void> {
+    this.#signal = signal
     const { clock, drainTimeoutMs } = this.#steps.settings
     const { shutdownTimeoutMs = drainTimeoutMs + DEADLINE_MARGIN_MS } = this.#options
     void this.#steps.beginExit()

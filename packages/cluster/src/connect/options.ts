@@ -30,10 +30,17 @@ import { checkValueStore, type ValueStore } from '../storage/values/value-store.
  */
 export const CLOSE_TIMEOUT_MS = 1_000
 
-/** The options for a connection to a cluster's servers. `sasl`, `tls`, `maxStallMs`, `shedLoad`, `shortLease` and `waitForRestart` are options of the client. */
+/** The options for a connection to a cluster's servers. It shares several options with the client's `ConnectOptions`. */
 export interface ClusterOptions extends Pick<
   ConnectOptions,
-  'sasl' | 'tls' | 'maxStallMs' | 'shedLoad' | 'shortLease' | 'waitForRestart'
+  | 'sasl'
+  | 'tls'
+  | 'maxStallMs'
+  | 'shedLoad'
+  | 'shortLease'
+  | 'waitForRestart'
+  | 'passSignal'
+  | 'closeWebSockets'
 > {
   /** The `conclave://` URL of a hub, or the ZooKeeper servers, `host:port,host:port/chroot`, or an object that finds them. */
   readonly connect: ConnectTarget
@@ -109,6 +116,8 @@ const SESSION_OPTIONS = [
   'shedLoad',
   'shortLease',
   'waitForRestart',
+  'passSignal',
+  'closeWebSockets',
   'logger',
   'platform',
   'signal',

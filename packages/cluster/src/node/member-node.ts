@@ -35,7 +35,7 @@ import { failExit } from './failed-exit.ts'
 import type { PoolNode } from './handlers/handler-node.ts'
 import type { Pools } from './worker/pools.ts'
 import { NodeHealth } from './worker/node-health.ts'
-import type { JoinOptions, ResolvedJoin } from './worker/options.ts'
+import type { ResolvedJoin } from './worker/options.ts'
 
 const FIXED_ROLE =
   'with a hub, no node gets the role leader, and the event role never comes: use a LeaderElection to choose one process'
@@ -45,7 +45,7 @@ export async function startMember<Tasks, Kind extends Membership<Tasks>>(
   membershipOf: (home: MemberHome) => Kind,
 ): Promise<MemberNode<Tasks, Kind>> {
   const node = new MemberNode<Tasks, Kind>(resolved, membershipOf)
-  if (resolved.closeOnSignal) node.afterClose(closeOnSignal(() => node.closeAfter(resolved.closeOnSignal)))
+  if (resolved.closeOnSignal) node.afterClose(closeOnSignal(signal => node.closeAfter(signal)))
   try {
     await orAborted(node.start(), resolved.signal)
   } catch (error) {
@@ -293,11 +293,14 @@ export class MemberNode<Tasks, Kind extends Membership<Tasks>>
   }
 
   /** The program's own shutdown comes first, because its last requests may still need the cluster. */
-  async closeAfter(shutdown: JoinOptions['closeOnSignal']): Promise<void> {
+  async closeAfter(signal: NodeJS.Signals): Promise<void> {
+    const { closeOnSignal: hook, session } = this.#options
     this.#isMember = false
     if (this.#zk !== undefined) await shutdownOf(this.#zk).beginExit()
-    if (typeof shutdown === 'function')
-      await this.#within("the program's own shutdown", async () => shutdown())
+    if (typeof hook === 'function')
+      await this.#within("the program's own shutdown", async () =>
+        session.passSignal === true ? hook(signal) : hook(),
+      )
     await this.close()
   }
 

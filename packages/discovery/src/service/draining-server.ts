@@ -44,6 +44,10 @@ export class DrainingServer implements TaskServer {
     shutdown.add('leave', () => this.#releaseClients())
   }
 
+  get original(): Server {
+    return this.#server
+  }
+
   openTaskPort(runningTasks: Promise<void>): Promise<Endpoint | undefined> {
     return openTaskPort(socket => {
       this.#taskSockets.add(socket)

@@ -93,7 +93,7 @@ export interface JoinOptions extends ClusterOptions {
    * run again on other nodes. A function runs before the node leaves, for example to close the program's HTTP server.
    * The node waits for it for up to `drainTimeoutMs`.
    */
-  readonly closeOnSignal?: boolean | (() => unknown) | undefined
+  readonly closeOnSignal?: boolean | (() => unknown) | ((signal?: NodeJS.Signals) => unknown) | undefined
 }
 
 export interface ResolvedJoin extends ResolvedConnection {
@@ -129,7 +129,7 @@ export interface ResolvedJoin extends ResolvedConnection {
   /** Set for the node of an application's workers. Its probes answer for the application, too. */
   readonly application?: Probes | undefined
   readonly drainTimeoutMs: number
-  readonly closeOnSignal: boolean | (() => unknown)
+  readonly closeOnSignal: boolean | ((signal?: NodeJS.Signals) => unknown)
 }
 
 const JOIN_OPTIONS = [

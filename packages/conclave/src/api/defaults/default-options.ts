@@ -59,6 +59,22 @@ export const DEFAULT_OPTIONS: readonly DefaultOption[] = [
   },
   {
     since: '0.10',
+    calls: ['connectCluster', 'joinCluster', 'ZooKeeper.connect'],
+    option: 'closeWebSockets',
+    value: true,
+    reason:
+      'An idle WebSocket [does not delay a shutdown](../recipes/graceful-shutdown.md#server-sent-events-and-websockets), and its client reconnects at once.',
+  },
+  {
+    since: '0.10',
+    calls: ['connectCluster', 'joinCluster', 'ZooKeeper.connect'],
+    option: 'passSignal',
+    value: true,
+    reason:
+      "The function of `closeOnSignal` gets the signal, which [a framework's hooks](../recipes/graceful-shutdown.md#shutdown-hooks-of-fastify-and-nestjs) may need. Replace `closeOnSignal: app.close` with `() => app.close()`.",
+  },
+  {
+    since: '0.10',
     calls: ['service'],
     option: 'prefetch',
     value: true,

@@ -8,6 +8,8 @@ const PINNED = {
   '0.10': [
     'connectCluster, joinCluster, ZooKeeper.connect: shedLoad = true',
     'connectCluster, joinCluster: shortLease = true, without `sessionTimeoutMs`',
+    'connectCluster, joinCluster, ZooKeeper.connect: closeWebSockets = true',
+    'connectCluster, joinCluster, ZooKeeper.connect: passSignal = true',
     'service: prefetch = true',
     'service: transport = "http", without `fetch`',
     'service: preferReachable = true',
