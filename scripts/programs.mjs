@@ -55,6 +55,7 @@ export const PROGRAMS = {
   },
   nats: { debian: ['nats-server'] },
   nftables: { debian: ['nftables'], isForTests: true },
+  'node-cron': { npm: ['node-cron@4.6.2'], isForTests: true },
   'node-22': { conda: ['nodejs=22'], isForTests: true },
   'node-24': { conda: ['nodejs=24'], isForTests: true },
   'node-26': { conda: ['nodejs=26'], isForTests: true },

@@ -68,6 +68,7 @@ export { ageOfBlock, blockTtlLocks, ttlLocksBlockedSince } from './ttl-locks/res
 export { placeStandIn } from './ttl-locks/stand-in.ts'
 export * from './ttl-locks/ttl-locks.ts'
 export { unblockTtlLocks } from './ttl-locks/unblock-locks.ts'
+export { TickClaims } from './schedule/tick-claims.ts'
 export { untilAnswered } from './until-answered.ts'
 export type { VersionedData } from './versioned-znode.ts'
 export { onFallenTokens } from './token-history.ts'

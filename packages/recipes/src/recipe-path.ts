@@ -8,6 +8,7 @@ export const RECIPE_ROOTS = {
   election: '/elections',
   configuration: '/config',
   service: '/services',
+  job: '/ticks',
 } as const
 
 /** Processes report the outages of services below this znode. @internal */

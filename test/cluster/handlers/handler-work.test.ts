@@ -66,6 +66,20 @@ test.each(Object.keys(PLACES))('handlers - run maps, jobs, calls and schedules: 
   expect(await cluster.call('stop', null, { attempts: 1 })).toBe('closed')
 })
 
+test.for([
+  [{}, 3],
+  [{ attempts: 1 }, 1],
+  [{ attempts: 5, backoff: { delayMs: 1 } }, 5],
+] as const)('handlers - with %j, a scheduled handler that throws runs %i times', async ([options, count]) => {
+  await using cluster = await connectCluster({ connect: (await PLACES.hub()).connect })
+  let runs = 0
+  await cluster.queue('q').work({ fail: () => Promise.reject(new Error(`run ${++runs}`)) })
+  await cluster.schedule('yearly', '0 0 1 1 *', 'fail', null, options)
+  const { jobId } = await cluster.schedules.runNow('yearly')
+  await expect(valuesOf(cluster.job(jobId!))).rejects.toThrow(`run ${count}`)
+  expect(runs).toBe(count)
+})
+
 test('handlers - a task module comes before its namesake, also while its node restarts', async () => {
   const { connect } = await PLACES.hub()
   await using node = await joinCluster({ connect, tasks: TASKS, slots: 1, queues: {} })

@@ -86,4 +86,7 @@ export {
   type WriteLease,
 } from '@conclave/recipes'
 export { cron, type CronOptions } from '../api/cron.ts'
+export { type CronCoordinator, cronCoordinator } from '../api/cron-once/cron-coordinator.ts'
+export { oncePerCluster } from '../api/cron-once/once-per-cluster.ts'
+export type { TimerTimes } from '../api/cron-once/tick-times.ts'
 export * from '../deprecated/recipes.ts'
