@@ -24,11 +24,15 @@ import { root } from './workspaces.mjs'
 
 /**
  * Jest runs each test in a context of its own, with a `require` that cannot load ES modules. So the entry leaves that context,
- * and uses the `require` of Node.js. The other branch stays a plain call, which bundlers can follow.
+ * and uses the `require` of Node.js. The other branch stays a plain call, which bundlers can follow. The sandbox's
+ * module remains available for peers whose identity matters.
  */
 const commonJsEntry = name => `const node = require('node:vm').runInThisContext('globalThis')
 if (node.Object === Object) module.exports = require('./${name}.js')
-else module.exports = node.process.getBuiltinModule('node:module').createRequire(__filename)('./${name}.js')
+else {
+  node[Symbol.for('conclave.sandboxModule')] = module
+  module.exports = node.process.getBuiltinModule('node:module').createRequire(__filename)('./${name}.js')
+}
 `
 
 /** Replaces the folder `lib` in `folder`. */

@@ -14,7 +14,7 @@ export const AREAS = {
     test/deploy/secure-ensemble/`,
   nodes: `packages/cluster/src/{base,calls,connect,dispatch,jobs,node,partitions,run}/ packages/conclave/src/api/ bench/cluster/
     packages/cluster/{README,package,tsconfig,src/index,src/deprecated,src/support/}
-    test/cluster/{calls,jobs,node,run,support}/ test/conclave/{node-,task-code,test-cluster}`,
+    test/cluster/{calls,jobs,node,run,support}/ test/conclave/{node-,shutdown-,task-code,test-cluster} test/install/nestjs`,
   queues: `packages/cluster/src/{base,queues,schedules,support}/ bench/{queues,steps}/
     test/cluster/{handlers,queues}/ test/conclave/{queue-,task-history,waiting} test/docs/bullmq/ test/hub/{absent,batches,many-}`,
   storage: `packages/cluster/src/{operations,storage}/ packages/conclave/src/s3/
@@ -32,7 +32,7 @@ export const AREAS = {
   dashboard: `packages/{dashboard,gateway}/ packages/conclave/src/lessons/ deploy/monitoring/ test/gateway/ test/deploy/{alerts,monitoring}`,
   containers: `packages/launcher/src/ensemble/ deploy/{.,Dockerfile,README,compose/,helm/} bench/chart/ test/deploy/{chart,compose,guides,image,kubernetes/,platforms}`,
   docs: `docs/ README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md scripts/reference test/docs/`,
-  examples: `examples/ bench/search/ test/examples/`,
+  examples: `examples/ bench/search/ test/examples/ test/install/nestjs-example`,
   install: `package.json package-lock.json LICENSE bin/ scripts/{assemble,bundle,jars,manual,pack} test/install/`,
   releases: `packages/conclave/src/{deprecated,entries}/ scripts/{record-release,releases} test/releases/`,
   tooling: `. tsconfig vitest scripts/ packages/testing/ bench/ test/{architecture/,package,support/,testing/}`,

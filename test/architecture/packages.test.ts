@@ -87,8 +87,10 @@ test.each(packages)('packages - $folder can be imported without its optional pee
     for (const source of pkg.sources)
       if (importsOf(source).some(specifier => posix.join(source.path, '..', specifier) === path))
         needing.add(source.path)
-  expect([...needing].filter(path => !path.includes('/src/api/'))).toEqual(
-    pkg.optionalPeers.map(() => expect.stringMatching(/\/opentelemetry\.ts$/) as string),
+  // The entry point of a peer has the name of its scope.
+  const entries = [...needing].filter(path => !path.includes('/src/api/')).map(path => posix.basename(path))
+  expect(new Set(entries)).toEqual(
+    new Set(pkg.optionalPeers.map(name => name.replace(/^@|\/.*/g, '') + '.ts')),
   )
 })
 

@@ -33,27 +33,6 @@ async function setUp(example: string, { onTestFinished }: TestContext) {
 }
 
 test.concurrent(
-  'examples - NestJS runs a handler with an injected service, which finishes on SIGTERM',
-  async context => {
-    const { project, server } = await setUp('nestjs', context)
-    await project.run(['npm', 'run', 'build'])
-    const app = project.start(['env', 'PORT=0', process.execPath, 'dist/main.js'])
-    const url = await app.line(line => /^listening on (.*)/.exec(line)?.[1])
-    const response = await fetch(`${url}/mails/ada@example.com`, { method: 'POST' })
-    const { id } = (await response.json()) as { id: string }
-    await eventually(() => app.stdout.includes('sending to ada@example.com\n'))
-    app.signal('SIGTERM')
-    await app.ended
-    expect([app.stdout.split('\n').at(-2), app.stderr]).toEqual(['the mailer closes, and has sent 1', ''])
-    await using cluster = await connectCluster({ connect: server.connectString })
-    expect(await cluster.status()).toMatchObject({ leader: null, workers: [] })
-    await cluster.queue('mails').work(() => 'a second run', { valuesFolder: project.beside('') })
-    expect(await cluster.task(id).result()).toBeNull()
-  },
-  WITH_INSTALL_MS,
-)
-
-test.concurrent(
   'examples - a route of Next.js adds tasks, and a hot reload opens no further connection',
   async context => {
     const { project, server } = await setUp('nextjs', context)

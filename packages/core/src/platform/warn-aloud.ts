@@ -14,7 +14,8 @@ export function warnAloud(logger: Logger, message: string, fields?: LogFields): 
   else logger.log('warn', message, fields)
 }
 
-function describeFields(fields: LogFields = {}): string {
+/** Returns the fields as a suffix for a message, without credentials. @internal */
+export function describeFields(fields: LogFields = {}): string {
   const parts = Object.entries(fields)
     .filter(([, value]) => value !== undefined)
     .map(([name, value]) => `${name} ${SECRET_NAME.test(name) ? '***' : redact(value)}`)
