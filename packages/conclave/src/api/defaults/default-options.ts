@@ -132,6 +132,13 @@ export const DEFAULT_OPTIONS: readonly DefaultOption[] = [
   },
   {
     since: '0.10',
+    calls: ['testCluster'],
+    option: 'awaitSlowSubscribers',
+    value: true,
+    reason: '`settle` [waits for the handlers of topics](rules/topics.md#in-tests), however slow they are.',
+  },
+  {
+    since: '0.10',
     calls: ['startAgent'],
     option: 'rollback',
     value: true,

@@ -6,7 +6,7 @@ import {
   type ClusterClient,
   type JoinOptions,
 } from '@conclave/cluster'
-import { realClock, UsageError } from '@conclave/core'
+import { realClock, silentLogger, UsageError } from '@conclave/core'
 import type { WaitOptions } from '@conclave/recipes'
 import { inMemoryServer, type InMemoryServer } from '@conclave/testing'
 import { connectCluster, joinCluster } from '../connect.ts'
@@ -26,6 +26,11 @@ const RESERVED = ['connect', 'platform', 'nodeId', 'port', 'closeOnSignal', 'max
 export interface TestClusterOptions extends Omit<JoinOptions, (typeof RESERVED)[number]> {
   /** How many nodes run tasks. A further node leads. Default 1. */
   readonly workers?: number | undefined
+  /**
+   * Whether `settle`, `skip` and `skipAll` wait for the handlers of topics until their timeout. Otherwise they warn and resolve
+   * after two seconds. Default `false`, and `true` with `defaults`.
+   */
+  readonly awaitSlowSubscribers?: boolean | undefined
 }
 
 /**
@@ -72,16 +77,22 @@ export async function testCluster<Tasks = AnyTaskModule>(
   options: TestClusterOptions & DefaultsOptions = {},
 ): Promise<TestCluster<Tasks, ClusterClient<Tasks>>> {
   const { options: settings, version } = applyDefaults('testCluster', options)
-  const { workers = 1, ...given } = settings
+  const { workers = 1, awaitSlowSubscribers = false, ...given } = settings
   if (!Number.isInteger(workers) || workers < 1)
     throw new UsageError(`workers is ${workers}; it must be a whole number from 1`)
+  if (typeof awaitSlowSubscribers !== 'boolean')
+    throw new UsageError('awaitSlowSubscribers must be true or false')
   const reserved = RESERVED.find(name => name in given)
   if (reserved !== undefined) throw new UsageError(`a test cluster has no option '${reserved}'`)
   // The server begins at the same time, also if the test has faked the date.
   const fakedMs = Date.now() - realClock.wallMs()
   const clock = new SkippingClock({ ...realClock, wallMs: () => realClock.wallMs() + fakedMs })
   const server = await inMemoryServer({ maxSessionTimeoutMs: SESSION_TIMEOUT_MS })
-  const skipper = new TimeSkipper(clock, server.endpoint)
+  const skipper = new TimeSkipper(clock, {
+    server: server.endpoint,
+    isStrict: awaitSlowSubscribers,
+    logger: given.logger ?? silentLogger,
+  })
   const nodes: ClusterNode<Tasks, ClusterClient<Tasks>>[] = []
   let cluster: ClusterClient<Tasks> | undefined
   const stop = async (): Promise<void> => {

@@ -1,31 +1,21 @@
 import type { SkippingClock } from '@conclave/cluster'
-import {
-  checkOptions,
-  ClosedError,
-  deferred,
-  orAborted,
-  sleep,
-  TimeoutError,
-  UsageError,
-  type Endpoint,
-} from '@conclave/core'
-import { surveyTopics, type TopicActivity, type WaitOptions } from '@conclave/recipes'
+import { checkOptions, ClosedError, sleep, TimeoutError, UsageError } from '@conclave/core'
+import type { WaitOptions } from '@conclave/recipes'
+import { SubscriberWait, type SubscriberWaitOptions } from './subscriber-wait.ts'
 
 const DEFAULT_TIMEOUT_MS = 30_000
 const POLL_MS = 1
-/** A subscriber delays the jumps only this long, because its handler may wait for a delayed task. */
-const SUBSCRIBER_PATIENCE_MS = 5_000
 
 /** Moves the time of the queues from one due time to the next, and lets the tasks and the subscribers run in between. */
 export class TimeSkipper {
   readonly #clock: SkippingClock
-  readonly #server: Endpoint
+  readonly #subscribers: SubscriberWaitOptions
   #isSkipping = false
   #isClosed = false
 
-  constructor(clock: SkippingClock, server: Endpoint) {
-    this.#server = server
+  constructor(clock: SkippingClock, subscribers: SubscriberWaitOptions) {
     this.#clock = clock
+    this.#subscribers = subscribers
   }
 
   /** With `Infinity`, the time stays at the last due time. */
@@ -52,39 +42,27 @@ export class TimeSkipper {
   ): Promise<void> {
     const clock = this.#clock
     const deadlineMs = clock.nowMs() + timeoutMs
+    const subscribers = new SubscriberWait(clock, this.#subscribers, timeoutMs)
     let waitedFor = 'the queues'
-    const timeout = (): Error => new TimeoutError(`${call}, which waits for ${waitedFor},`, timeoutMs)
-    // A survey asks the server, which the test may have slowed down or stopped.
-    const survey = (): Promise<TopicActivity> => {
-      const { promise, resolve, reject } = deferred<TopicActivity>()
-      const timer = clock.setTimer(deadlineMs - clock.nowMs(), () => reject(timeout()))
-      surveyTopics(this.#server).then(resolve, reject)
-      return orAborted(promise, signal).finally(() => timer.cancel())
-    }
-    let subscribersBusySinceMs: number | undefined
     for (let leftMs = ms; ; await sleep(clock, POLL_MS, signal)) {
       if (this.#isClosed) throw new ClosedError('the test cluster')
-      // A task can publish, and a handler can add a task. So the queues must be idle between two equal surveys of the topics.
-      const before = await survey()
-      const between = clock.outlook()
-      const after = between.isBusy ? before : await survey()
-      const topicWork = before.busy ?? after.busy ?? (before.stamp === after.stamp ? undefined : 'the topics')
-      subscribersBusySinceMs = topicWork === undefined ? undefined : (subscribersBusySinceMs ?? clock.nowMs())
+      const wereIdle = await subscribers.surveyAround(() => !clock.outlook().isBusy, signal)
       const { isBusy, activity, stall, dueInMs } = clock.outlook()
-      waitedFor = activity ?? topicWork ?? waitedFor
-      if (!isBusy && !between.isBusy) {
+      waitedFor = activity ?? subscribers.busy ?? waitedFor
+      if (wereIdle && !isBusy) {
         if (stall !== undefined && ms === Infinity) throw new UsageError(`${call} cannot finish: ${stall}`)
         // Due times are rounded up to whole milliseconds.
         const dueMs = Math.floor(dueInMs)
         const isDue = dueMs <= leftMs && dueMs < Infinity
         if (!isDue && (leftMs === 0 || leftMs === Infinity)) {
-          if (topicWork === undefined) return
-        } else if (clock.nowMs() - (subscribersBusySinceMs ?? -Infinity) >= SUBSCRIBER_PATIENCE_MS) {
+          if (subscribers.mayEnd(call)) return
+        } else if (subscribers.mayJump) {
           clock.skip(isDue ? dueInMs : leftMs)
           leftMs -= isDue ? dueMs : leftMs
         }
       }
-      if (clock.nowMs() >= deadlineMs) throw timeout()
+      if (clock.nowMs() >= deadlineMs)
+        throw new TimeoutError(`${call}, which waits for ${waitedFor},`, timeoutMs)
     }
   }
 }

@@ -17,6 +17,7 @@ const PINNED = {
     'lead: preferReady = true',
     'serve: preferReachable = true',
     'subscribe: maxLagMs = 5000',
+    'testCluster: awaitSlowSubscribers = true',
     'startAgent: rollback = true, with `command`',
     'startAgent: startOffline = true, with `command` and without `outageMs`, if the user has a home folder or `XDG_DATA_HOME`',
     'startAgent: listen.connectedPath = "/.conclave/connected"',
