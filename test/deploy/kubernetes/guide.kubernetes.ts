@@ -143,3 +143,14 @@ test("Kubernetes - an upgrade from 0.9.0's chart keeps the tasks in its store, a
   await cluster.queue('texts').work({ length: (text: string) => text.length })
   expect(await task.result()).toBe(300_000)
 })
+
+test("Kubernetes - with the laptop's values, one node fits an update, and status promises nothing", async () => {
+  await using namespace = await newNamespace('laptop')
+  await namespace.run(`kubectl cordon ${NODES[1]!.name} ${NODES[2]!.name}`)
+  await namespace.run(`${guide('store.enabled=false', 's3')} --values deploy/helm/conclave/values-laptop.yaml
+    ${guide('hub bootstrap')}\n${guide('kubectl apply')}
+    kubectl rollout restart deployment/shop\nkubectl rollout status deployment/shop`)
+  const status = await namespace.run(`${guide('conclave status')} 2>&1 || true`)
+  expect(status).toContain(`shares the machine ${NODES[0]!.name}`)
+  expect(status).not.toContain('would survive')
+})
