@@ -27,6 +27,17 @@ import { connectOf, withDefaults, type UpFlags, type UpOptions } from './up-opti
 const NODE_FLAGS =
   /^--(tasks|slots|threads|max-task-heap|labels|priority|host|advertised-host|store|values-folder|value-store|partitions)$/
 
+/** The common options have no group, and come first. Commander orders the groups by their first option. */
+const HELP_GROUPS: Readonly<Record<string, RegExp>> = {
+  'Servers and access:':
+    /^--(client-config|session-timeout|data-dir|cluster|(no-)?start-offline|dashboard-trust)$/,
+  'Ecosystem files:': /^--(env|only)$/,
+  'Health:': /^--(max-memory|start-timeout|freeze-timeout|fail-open|check-interval|health-port|health-host)$/,
+  'Restarts and shutdown:': /^--(leader-trial|(no-)?rollback|no-overlap|drain-timeout)$/,
+  'Load balancing:': /^--(trust-proxy|max-pending|max-connections|idle-timeout|(no-)?connected-path|port)$/,
+  'Nodes that run task modules:': NODE_FLAGS,
+}
+
 /** `conclave up`: the supervisor of this machine's replicas. */
 export function upCommand(): Command {
   const command = addConnectionOptions(new Command('up'))
@@ -93,7 +104,10 @@ export function upCommand(): Command {
       '-d, --data-dir <folder>',
       "the embedded server's data folder; the same as --connect 'embedded:<folder>'",
     )
-  return addNodeOptions(addListenOptions(command))
+  for (const option of addNodeOptions(addListenOptions(command)).options)
+    for (const [heading, flags] of Object.entries(HELP_GROUPS))
+      if (flags.test(option.long!)) option.helpGroup(heading)
+  return command
     .addHelpText(
       'after',
       `
