@@ -114,6 +114,8 @@ const ROWS: Readonly<Record<string, readonly Source[]>> = {
   'pending requests per replica': [`${PORT} maxPendingRequests`],
   'connections to a stable port': [`${PORT} maxConnections`],
   'idle time of a connection to a stable port': [`${PORT} idleTimeoutMs`],
+  "time to send a request's headers to a stable port": [`${PORT} headersTimeout`],
+  'pipelined requests that wait on one connection': [`${PORT} MAX_PIPELINED_REQUESTS`],
   'time to upload a request to a stable port': [`${PORT} requestTimeout`],
   "size of a request's headers": [`${PORT} maxHeaderSize`],
   "size of a response's headers": ['supervisor/proxy/response-parser MAX_HEAD_BYTES'],

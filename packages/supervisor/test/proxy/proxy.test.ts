@@ -59,6 +59,14 @@ test.each([
   await (await proxyTo([echo])).open(request).until(expected)
 })
 
+test('stable port - 32 pipelined requests may wait, and 33 close the connection', async () => {
+  const { open } = await proxyTo([echo])
+  const firstAnd = (waiting: number) =>
+    open(Array.from({ length: 1 + waiting }, (_, i) => `GET /${i} HTTP/1.1\nHost: a\n\n`).join(''))
+  await firstAnd(32).until('"url":"/32"')
+  expect(await firstAnd(33).closed).toBe('')
+})
+
 test('stable port - sends any request to another copy after a refused connection', async () => {
   const { ask } = await proxyTo([null, null, echo])
   for (const body of ['a', 'b', 'c'.repeat(200_000)])
