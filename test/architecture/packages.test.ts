@@ -117,7 +117,10 @@ test.each(packages)(
     expect(existsSync(join(root, path)), `${path} exists`).toBe(true)
     const text = readText(path)
     const [title, opening] = text.split(/\n\s*\n/)
-    expect(title).toBe(`# ${pkg.name.replace('@', '')}`)
+    // Only an entry point has a title that users can import.
+    const isEntry =
+      pkg.name === 'conclave' || existsSync(join(root, `packages/conclave/src/entries/${pkg.folder}.ts`))
+    expect(title).toBe(`# ${isEntry ? pkg.name.replace('@', '') : `The ${pkg.folder} package`}`)
     expect(opening).toMatch(/[.]$/)
     expect(opening).not.toMatch(/[.!?]\s+[A-Z]/)
     expect(text).toMatch(/^```(ts|sh)$/m)
