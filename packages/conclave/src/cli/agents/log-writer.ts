@@ -1,8 +1,8 @@
 // Appends to log files in the background, so that a slow or full disk never blocks an app. Each batch opens its file by name.
 // So logrotate may rename or truncate the file, and a deployment may move a link, without a signal to the agent.
 
-import { constants, existsSync } from 'node:fs'
-import { mkdir, open, rename, statfs, type FileHandle } from 'node:fs/promises'
+import { constants, existsSync, type Stats } from 'node:fs'
+import { mkdir, open, rename, stat, statfs, type FileHandle } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { codeOf, messageOf, nodeClock, pathBelow, sleep } from '@conclave/core'
 
@@ -18,6 +18,8 @@ const SMALL_BATCH_BYTES = 64 * 1024
 const WARNING_INTERVAL_MS = 3_600_000
 /** A hanging disk delays the end of the agent for at most this long. */
 const FLUSH_TIMEOUT_MS = 5_000
+/** Bounds the work if a file system reports unstable inodes. */
+const MAX_REOPENS = 2
 /** Without `O_NONBLOCK`, a named pipe without a reader would block a thread for ever. */
 const APPEND = constants.O_WRONLY | constants.O_APPEND | constants.O_CREAT | (constants.O_NONBLOCK ?? 0)
 
@@ -117,20 +119,37 @@ function takeBatch(backlog: Backlog, maxBytes: number): string {
   return backlog.chunks.splice(0, count).join('')
 }
 
-async function appendTo(target: LogTarget, bytes: Buffer): Promise<void> {
+async function appendTo(target: LogTarget, bytes: Buffer, reopens = 0): Promise<void> {
   const { path, maxBytes = Infinity } = target
   const file = await openCreating(target)
+  let isFull: boolean
   try {
     const stats = await file.stat()
-    if (stats.size === 0 || stats.size + bytes.length <= maxBytes) {
-      const append = (): Promise<void> => file.appendFile(bytes)
-      return await (stats.isFile() ? withRoom(path, stats.dev, bytes.length, append) : append())
-    }
+    if (!stats.isFile()) return await file.appendFile(bytes)
+    isFull = stats.size > 0 && stats.size + bytes.length > maxBytes
+    const append = async (): Promise<boolean> =>
+      reopens < MAX_REOPENS
+        ? appendUnlessRotated(path, file, stats, bytes)
+        : file.appendFile(bytes).then(() => true)
+    if (!isFull && (await withRoom(path, stats.dev, bytes.length, append))) return
   } finally {
     await file.close()
   }
-  await rename(path, `${path}.old`)
-  return appendTo(target, bytes)
+  if (isFull) await rename(path, `${path}.old`)
+  return appendTo(target, bytes, reopens + 1)
+}
+
+/** Resolves to `false` if the batch needs a new file. On a busy machine, logrotate can compress and delete the file since its opening. */
+async function appendUnlessRotated(
+  path: string,
+  file: FileHandle,
+  opened: Stats,
+  bytes: Buffer,
+): Promise<boolean> {
+  if ((await stat(path).catch(() => undefined))?.ino !== opened.ino) return false
+  // The check runs beside the write. A turn of the event loop later, it would repeat batches that the archive already has.
+  const [, { nlink }] = await Promise.all([file.appendFile(bytes), file.stat()])
+  return nlink > 0 || opened.nlink === 0
 }
 
 async function openCreating({ path, maxBytes, appFolder }: LogTarget): Promise<FileHandle> {
@@ -153,13 +172,13 @@ async function withRoom(
   path: string,
   device: number,
   bytes: number,
-  write: () => Promise<void>,
-): Promise<void> {
+  write: () => Promise<boolean>,
+): Promise<boolean> {
   const claimed = (claimedBytes.get(device) ?? 0) + bytes
   claimedBytes.set(device, claimed)
   try {
     await checkRoom(path, claimed)
-    await write()
+    return await write()
   } finally {
     claimedBytes.set(device, claimedBytes.get(device)! - bytes)
   }

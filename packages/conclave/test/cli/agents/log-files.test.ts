@@ -5,6 +5,7 @@ import {
   mkdirSync,
   readFileSync,
   renameSync,
+  rmSync,
   statSync,
   truncateSync,
   writeFileSync,
@@ -75,6 +76,18 @@ test('log files - follow a rename and a truncation', async () => {
   truncateSync(path('logs/a.log'))
   await write('logs/a.log', 'three\n')
   expect(read('logs/a.log')).toBe('three\n')
+})
+
+test('log files - a batch survives if logrotate compresses its file between the opening and the write', async () => {
+  const { path, writer, read } = scene()
+  writer.append({ path: path('a.log') }, 'one\n')
+  // Another thread opens the file, while this thread is busy.
+  while (!existsSync(path('a.log')));
+  renameSync(path('a.log'), path('a.log.1'))
+  const archive = read('a.log.1')
+  rmSync(path('a.log.1'))
+  await writer.flush()
+  expect([archive, read('a.log')]).toEqual(['', 'one\n'])
 })
 
 test('log files - a bounded file rotates just above its size', async () => {
