@@ -11,7 +11,7 @@ const { CONTROL_ADDRESS, NODES } = settings
 const BOOT = fileURLToPath(new URL('node.sh', import.meta.url))
 const NAMESPACES = ['--net', '--mount', '--uts', '--ipc', '--pid', '--mount-proc', '--fork', '--kill-child']
 /** Enough for all installations of a run, because no volume is reused. */
-const VOLUMES_PER_NODE = 8
+const VOLUMES_PER_NODE = 20
 
 export const PATIENCE = { everyMs: 1_000, timeoutMs: 900_000 }
 
