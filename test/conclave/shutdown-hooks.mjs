@@ -2,21 +2,32 @@
 
 import { once } from 'node:events'
 import { createServer } from 'node:http'
+import { connect as connectSocket, createServer as createTcpServer } from 'node:net'
 import { connectCluster, joinCluster, ZooKeeper } from 'conclave'
 import { ServiceRegistry } from 'conclave/discovery'
 
-const { connect, call, registers, ...given } = JSON.parse(process.argv[2])
+const { connect, call, registers, awaits, ...given } = JSON.parse(process.argv[2])
 const say = line => process.stdout.write(`${line}\n`)
 const server = createServer((request, response) => {
   say('request')
   if (request.url === '/events') response.flushHeaders()
   if (request.url === '/slow') process.once('SIGUSR2', () => response.end('answer'))
 })
-server.on('upgrade', (_request, socket) => socket.write('HTTP/1.1 101 Switching Protocols\r\n\r\n'))
+const webSockets = []
+server.on('upgrade', (_request, socket) => {
+  webSockets.push(socket)
+  socket.write('HTTP/1.1 101 Switching Protocols\r\n\r\n')
+})
+const databaseServer = createTcpServer().listen(0, '127.0.0.1')
+await once(databaseServer, 'listening')
+const database = connectSocket(databaseServer.address().port, '127.0.0.1').resume()
 
 async function closeOnSignal(...args) {
   say(`hook(${args.join()})`)
-  if (registers) await finish()
+  if (awaits !== undefined) {
+    const socket = awaits === 'database' ? database.end() : webSockets[0]
+    await new Promise(resolve => socket.once('close', () => resolve(finish())))
+  } else if (registers) await finish()
   else await new Promise(resolve => server.close(() => resolve(finish())))
 }
 

@@ -76,6 +76,24 @@ test('closeOnSignal - close resolves in a hook, also in the callback of a server
   expect(program.stdout).toContain('still connected\n')
 })
 
+test('closeOnSignal - close resolves in the callback of a socket that is older than the hook', async () => {
+  const { program } = await start({ call: 'connectCluster', awaits: 'database' })
+  program.signal('SIGTERM')
+  expect([(await program.ended).code, program.stderr]).toEqual([0, ''])
+  expect(program.stdout).toContain('still connected\n')
+})
+
+test.for(CALLS)(
+  'closeOnSignal - a hook of %s can await the WebSockets of a server that listens',
+  async call => {
+    const { program } = await start({ call, awaits: 'WebSocket', defaults: '0.10' }, port =>
+      once(open(port, '/', UPGRADE), 'data'),
+    )
+    program.signal('SIGTERM')
+    expect([(await program.ended).code, program.stderr]).toEqual([0, ''])
+  },
+)
+
 test('close - ends only the WebSockets of registered servers, and leaves other upgrades to the request handler', async () => {
   await using zooKeeper = await inMemoryServer()
   const options = { defaults: '0.10', connect: zooKeeper.connectString, drainTimeoutMs: 3_600_000 }

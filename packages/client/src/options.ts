@@ -65,7 +65,7 @@ export interface ConnectOptions {
   /**
    * Whether a shutdown ends WebSockets, event streams and Socket.IO's long polls without waiting for them, so that their clients
    * reconnect. On a registered server they end right after the notice. During `closeOnSignal`, they also end on any other server
-   * that stops listening. Default `false`, and `true` with `defaults`.
+   * when it stops listening, or after one second of the program's function. Default `false`, and `true` with `defaults`.
    */
   readonly closeWebSockets?: boolean | undefined
   /**

@@ -1,10 +1,10 @@
-import { AsyncLocalStorage } from 'node:async_hooks'
 import type { Server } from 'node:net'
 import { inspect } from 'node:util'
 import {
   deferred,
   messageOf,
   silentLogger,
+  sleep,
   TimeoutError,
   UsageError,
   warnAloud,
@@ -13,7 +13,8 @@ import {
   type Logger,
   type Timer,
 } from '@conclave/core'
-import { endEndlessConnections, serversWithEndlessConnections } from './endless-connections.ts'
+import { endEndlessConnections } from './endless-connections.ts'
+import { isInHookOf, runAsHookOf } from './hook-context.ts'
 import { OpenRequests } from './open-requests.ts'
 
 /**
@@ -28,6 +29,9 @@ export const DRAIN_TIMEOUT_MS = 10_000
 
 /** How often a shutdown looks for WebSockets to end. */
 const SWEEP_MS = 50
+
+/** How long the program's function has to close the WebSockets of a server that still listens. */
+const OWN_CLOSE_TIMEOUT_MS = 1_000
 
 type Step = (typeof STEPS)[number]
 
@@ -44,9 +48,6 @@ interface Settings {
 
 /** By the `platform` of the client, which each client has for itself. So a proxy of the client finds it, too. */
 const shutdowns = new WeakMap<object, Shutdown>()
-
-/** Marks the code that the program's function for `closeOnSignal` has started. */
-const hooks = new AsyncLocalStorage<Shutdown>()
 
 /** What happens before a client ends its session. Recipes add their actions, so the client knows no recipe. */
 export class Shutdown {
@@ -66,6 +67,7 @@ export class Shutdown {
   readonly #runs = new Map<Step, Promise<unknown>>()
   readonly #abandoned = deferred()
   #endsProcess = false
+  #runningHook: Promise<void> | undefined
 
   constructor(platform: object, settings: Settings) {
     this.settings = settings
@@ -82,9 +84,15 @@ export class Shutdown {
     return this.#endsProcess
   }
 
-  /** Whether the caller is a hook, which the shutdown awaits before it closes the connection. */
+  /** Whether the caller is part of the program's function for `closeOnSignal`, which is still running. */
   get isInHook(): boolean {
-    return this.awaitsFramework || hooks.getStore() === this
+    return this.#runningHook !== undefined && isInHookOf(this)
+  }
+
+  /** Resolves with `false` if the hook returns at once. Such a hook awaits no call, so it cannot deadlock. */
+  async hookKeepsRunning(): Promise<boolean> {
+    await Promise.race([this.#runningHook, sleep(this.settings.clock, 0)])
+    return this.#runningHook !== undefined
   }
 
   /** Whether an action waits for this step. */
@@ -110,11 +118,23 @@ export class Shutdown {
   }
 
   /** Calls the program's function for `closeOnSignal`. */
-  callHook(hook: (signal?: NodeJS.Signals) => unknown, signal: NodeJS.Signals): unknown {
-    // A server calls back from `close` in the async context of its last connection.
-    for (const server of new Set([...this.requests.busyServers, ...serversWithEndlessConnections()]))
-      server.prependOnceListener('close', () => hooks.enterWith(this))
-    return hooks.run(this, () => (this.settings.passSignal === true ? hook(signal) : hook()))
+  async callHook(hook: (signal?: NodeJS.Signals) => unknown, signal: NodeJS.Signals): Promise<void> {
+    const { promise, resolve } = deferred()
+    this.#runningHook = promise
+    this.endAllWebSocketsSoon()
+    try {
+      await runAsHookOf(this, () => (this.settings.passSignal === true ? hook(signal) : hook()))
+    } finally {
+      this.#runningHook = undefined
+      resolve()
+    }
+  }
+
+  /** A hook may wait for WebSockets before it closes their server, as `close` of the package `ws` does. */
+  endAllWebSocketsSoon(): void {
+    const { clock, closeWebSockets } = this.settings
+    if (closeWebSockets === true)
+      clock.setTimer(OWN_CLOSE_TIMEOUT_MS, () => endEndlessConnections(clock, () => true), { unref: true })
   }
 
   /** With `closeWebSockets`, keeps ending the endless connections of the servers that are due. The returned function stops that. */

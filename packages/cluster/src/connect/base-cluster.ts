@@ -215,7 +215,8 @@ export abstract class BaseCluster<Tasks> {
 
   async close(options: CloseWorkerOptions | boolean = {}): Promise<void> {
     // The shutdown waits for its hook, and closes the connection afterwards.
-    if (shutdownOf(this.zk).isInHook) return
+    const shutdown = shutdownOf(this.zk)
+    if (shutdown.awaitsFramework || (shutdown.isInHook && (await shutdown.hookKeepsRunning()))) return
     const disconnect = (): Promise<void> => this.#lifecycle.close(() => this.disconnect(this.#queues.close()))
     const steps = { afterTasks: () => this.#shutdown?.finish(), disconnect }
     const closing = this.#workers.isUsed ? this.#workers.close(options, steps) : undefined

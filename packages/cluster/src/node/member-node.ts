@@ -296,7 +296,9 @@ export class MemberNode<Tasks, Kind extends Membership<Tasks>>
   async closeAfter(signal: NodeJS.Signals): Promise<void> {
     const { closeOnSignal: hook, session } = this.#options
     this.#isMember = false
-    if (this.#zk !== undefined) await shutdownOf(this.#zk).beginExit()
+    const shutdown = this.#zk && shutdownOf(this.#zk)
+    if (shutdown !== undefined) await shutdown.beginExit()
+    shutdown?.endAllWebSocketsSoon()
     if (typeof hook === 'function')
       await this.#within("the program's own shutdown", async () =>
         session.passSignal === true ? hook(signal) : hook(),
