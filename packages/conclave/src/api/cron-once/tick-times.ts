@@ -35,9 +35,9 @@ export function tickFinder(given: TimerTimes): (nowMs: number) => number {
 
 /** Like `cron`, but also reads the presets of other schedulers, and steps such as `0/5`. */
 export function timerCron(expression: string, timeZone?: string): ScheduleTimes {
-  const fields = (PRESETS[expression] ?? expression).trim().split(/\s+/)
+  const fields = (PRESETS[expression.toLowerCase()] ?? expression).trim().split(/\s+/)
   const maxima = FIELD_MAXIMA.slice(-fields.length)
-  const ranges = fields.map((field, i) => field.replaceAll(/(?<=^|,)(\d+)\//g, `$1-${maxima[i]}/`))
+  const ranges = fields.map((field, i) => field.replaceAll(/(?<=^|,)(\w+)\//g, `$1-${maxima[i]}/`))
   return cron(ranges.join(' '), { timeZone })
 }
 
