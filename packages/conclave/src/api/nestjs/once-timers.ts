@@ -69,7 +69,10 @@ export class OnceTimers {
         return current
       },
       // Other libraries wrap methods in the same phase.
-      set: (method: Method) => ([current, isReplaced] = [method, true]),
+      set: (method: Method) => {
+        current = method
+        isReplaced = true
+      },
     })
     this.#restorers.push(() => {
       if (isReplaced) Object.defineProperty(instance, key, { value: current, writable: true })
