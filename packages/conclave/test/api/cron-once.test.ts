@@ -116,6 +116,18 @@ test('oncePerCluster - a shutdown waits for the running tick, and leaves the nex
   await closing
 })
 
+test('oncePerCluster - a shutdown in an outage does not wait for a claim', async () => {
+  const { proxy, runs, replica } = await scene()
+  const { zk, fire } = await replica()
+  proxy.refuse()
+  proxy.cut()
+  await eventually(() => zk.state !== 'connected')
+  const [waiting, closing] = [fire(0), zk.close()]
+  proxy.heal()
+  await Promise.all([waiting, closing])
+  expect(runs).toEqual([])
+})
+
 test('oncePerCluster - passes an error on, and warns of a timer that does not match its times', async () => {
   const { warnings, replica } = await scene('0 * * * *', () => Promise.reject(new Error('no disk')))
   const { fire } = await replica()

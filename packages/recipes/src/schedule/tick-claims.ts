@@ -31,7 +31,8 @@ export class TickClaims {
   readonly #path: string
   /** The ticks that are being claimed or are running. */
   readonly #open = new Set<Promise<void>>()
-  #startGrace: (() => void) | undefined
+  /** Ends the wait of the latest claim after a delay. */
+  #giveUpAfter: ((delayMs: number) => void) | undefined
   #isClosed = false
 
   /** Throws `UsageError`. */
@@ -74,7 +75,8 @@ export class TickClaims {
   /** Claims no further tick, and waits for the running ticks, for at most `drainTimeoutMs`. */
   close(): Promise<void> {
     this.#isClosed = true
-    this.#startGrace?.()
+    // During an outage, a waiting claim would only delay the exit.
+    this.#giveUpAfter?.(this.#zk.state === 'connected' ? GRACE_MS : 0)
     return shutdownOf(this.#zk).within(`the running tick of ${this.name}`, () => Promise.all(this.#open))
   }
 
@@ -86,13 +88,16 @@ export class TickClaims {
   async #writeUntilSuperseded(claim: Claim): Promise<boolean> {
     const giveUp = new AbortController()
     const abort = (): void => giveUp.abort(new Error('no server has answered'))
-    this.#startGrace?.()
-    const startGrace = (): void => void this.clock.setTimer(GRACE_MS, abort, { unref: true })
-    this.#startGrace = startGrace
+    this.#giveUpAfter?.(GRACE_MS)
+    const giveUpAfter = (delayMs: number): void => {
+      if (delayMs === 0) abort()
+      else this.clock.setTimer(delayMs, abort, { unref: true })
+    }
+    this.#giveUpAfter = giveUpAfter
     try {
       return await untilAnswered(this.#zk, () => this.#write(claim, giveUp.signal), giveUp.signal)
     } finally {
-      if (this.#startGrace === startGrace) this.#startGrace = undefined
+      if (this.#giveUpAfter === giveUpAfter) this.#giveUpAfter = undefined
     }
   }
 
