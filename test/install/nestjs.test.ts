@@ -61,7 +61,7 @@ describe.each(VERSIONS)('NestJS $nest', ({ nest, fastify, schedule, terminus, je
 
   test.for(['commonjs', 'module'])('nestjs - a testing module works in the type %s', async type => {
     const command = [process.execPath, '--import=./globals.mjs', '--test-reporter=tap', 'suite.js']
-    expect(await project.run(command, type)).toContain('# pass 4')
+    expect(await project.run(command, type)).toContain('# pass 5')
   })
 
   test('nestjs - a testing module works in Jest', async () => {
@@ -77,7 +77,7 @@ describe.each(VERSIONS)('NestJS $nest', ({ nest, fastify, schedule, terminus, je
       config,
     ]
     const report = (await project.run(command, jest)).at(-1)
-    expect(JSON.parse(report!)).toMatchObject({ numPassedTests: 4, numFailedTests: 0 })
+    expect(JSON.parse(report!)).toMatchObject({ numPassedTests: 5, numFailedTests: 0 })
   })
 
   test.for([

@@ -41,7 +41,7 @@ async function start(connect: string, { imports = [], providers = [] }: ModuleMe
   const all = [ScheduleModule.forRoot(), ConclaveModule.forRoot({ connect }), ...imports]
   const module = await Test.createTestingModule({ imports: all, providers }).compile()
   return module.init().catch(async (error: unknown) => {
-    await module.get(Conclave).close()
+    assert.equal(module.get(Conclave).zk.state, 'closed')
     throw error
   })
 }
@@ -120,6 +120,35 @@ test('a tick runs in one of three apps, and a direct call always runs', async ()
   assert.equal(runs.sort().join(), 'above,below')
   const [[timeMs]] = JSON.parse(String((await local.cluster.zk.getData('/ticks/shop/below')).data)).claims
   assert.match(new Date(timeMs).toISOString(), /T(04|10|16|22):30:00/)
+  await local.close()
+})
+
+test('two calls of close wait for the running task, and a closed app starts no worker', async () => {
+  const local = await testCluster()
+  const log: string[] = []
+  let finishTask!: () => void
+  class Slow {
+    @QueueHandler('slow') async run(): Promise<void> {
+      await new Promise<void>(resolve => ((finishTask = resolve), log.push('started')))
+      log.push('finished')
+    }
+    onModuleDestroy(): void {
+      log.push('destroyed')
+    }
+  }
+  const app = await start(local.connect, { providers: [Slow] })
+  await local.cluster.queue('slow').add('run', null)
+  await eventually(() => log.length > 0, PATIENT)
+  const closing = Promise.all([app.close(), app.close()])
+  await local.cluster.zk.exists('/')
+  finishTask()
+  await closing
+  assert.equal(log.slice(0, 3).join(), 'started,finished,destroyed')
+
+  const imports = [ConclaveModule.forRoot({ connect: local.connect })]
+  const closed = await Test.createTestingModule({ imports, providers: [Slow] }).compile()
+  await closed.close()
+  await closed.init()
   await local.close()
 })
 
