@@ -72,7 +72,6 @@ function isPlainJson(value: unknown, depth: number): boolean {
 
 /** Whether this plain object has only fields that both encodings write as JSON does. */
 function isFlatJson(value: object): boolean {
-  if (Object.getPrototypeOf(value) !== Object.prototype || Symbol.toStringTag in value) return false
   for (const key in value) {
     const field = (value as Record<string, unknown>)[key]
     if ((typeof field === 'object' && field !== null) || !isPlainJson(field, 0)) return false
@@ -126,10 +125,12 @@ class ValueWriter {
       if (!hasNamedFields(value)) return this.#writeItems(value, this.#isRich ? 'Array' : undefined)
       throw this.#error('is a named field of an array, and would be lost', Object.keys(value).at(-1))
     }
-    if (isFlatJson(value)) return JSON.stringify(value)
     this.#checkFields(value)
+    // The copy reads each getter once, and leaves out a `toJSON` that is not enumerable.
+    const copy = { ...value }
+    if (isFlatJson(copy)) return JSON.stringify(copy)
     const fields: string[] = []
-    for (const [key, field] of Object.entries(value)) {
+    for (const [key, field] of Object.entries(copy)) {
       if (field === undefined && !this.#isRich) continue
       fields.push(`${JSON.stringify(key)}:${this.#writeAt(key, field)}`)
     }

@@ -130,3 +130,14 @@ test('toPlainData - keeps the content of rich values', () => {
     list: ['NaN', '1970-01-01T00:00:00.000Z'],
   })
 })
+
+test('rich objects - a getter and toJSON run once, and an arguments object is refused', () => {
+  let count = 0
+  const counter = Object.defineProperty({}, 'id', { get: () => ++count, enumerable: true })
+  const form = Object.defineProperty({ a: 1 }, 'toJSON', { value: () => 'twice' })
+  expect(travel([counter, { toJSON: () => form }], 'rich')).toEqual([{ id: 1 }, { a: 1 }])
+  const list = (function () {
+    return arguments
+  })()
+  expect(() => travel(list, 'rich')).toThrow('cannot travel')
+})
