@@ -213,8 +213,7 @@ export class Caller {
       case 'connect':
         return this.#link(effect.nodeId)
       case 'disconnect':
-        this.#links.get(effect.nodeId)?.close()
-        return void this.#links.delete(effect.nodeId)
+        return this.#unlink(effect.nodeId)
       case 'send':
         return this.#sendCall(effect)
       case 'cancel':
@@ -310,6 +309,14 @@ export class Caller {
     void RESOLVED.then(() => link?.sendSoon(message, lines))
   }
 
+  #unlink(nodeId: string): void {
+    const link = this.#links.get(nodeId)
+    this.#links.delete(nodeId)
+    if (this.hubNode === undefined) return link?.close()
+    // The cancellation of the node's last call may still wait in `#send`.
+    void RESOLVED.then(() => link?.closeSoon())
+  }
+
   #link(nodeId: string): void {
     const node = this.#callable.find(each => each.nodeId === nodeId)
     if (node === undefined) return this.#runner.step({ type: 'unlinked', nodeId })
@@ -326,6 +333,7 @@ export class Caller {
       { network: this.#network!, clock, endpoint, nodeId: nodeIdOf(nodeId), service: 'calls', local },
       {
         onOpen: (tasks, linkId) => {
+          if (this.#links.get(nodeId) !== link) return
           this.#failures.delete(nodeId)
           this.#runner.step({ type: 'linked', nodeId, tasks, linkId })
         },

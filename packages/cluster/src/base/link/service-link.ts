@@ -88,4 +88,9 @@ export class ServiceLink {
   close(): void {
     this.#link.destroy()
   }
+
+  /** Closes the link once the messages of `sendSoon` have left. */
+  closeSoon(): void {
+    void Promise.resolve().then(() => this.close())
+  }
 }
