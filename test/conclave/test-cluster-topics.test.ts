@@ -63,7 +63,7 @@ test('test cluster - without the defaults, settle waits for a handler, or else w
   await topic.publish(1)
   await local.settle(WAIT)
   expect([seen, warnings]).toEqual([[], [expect.stringContaining('pass awaitSlowSubscribers')]])
-  setTimeout(gate.resolve, 20)
+  void local.cluster.zk.sync().then(gate.resolve)
   await local.settle(WAIT)
   expect([seen, warnings.length]).toEqual([[1], 1])
 })
