@@ -25,8 +25,8 @@ const database = connectSocket(databaseServer.address().port, '127.0.0.1').resum
 async function closeOnSignal(...args) {
   say(`hook(${args.join()})`)
   if (awaits !== undefined) {
-    const socket = awaits === 'database' ? database.end() : webSockets[0]
-    await new Promise(resolve => socket.once('close', () => resolve(finish())))
+    await once(awaits === 'database' ? database.end() : webSockets[0], 'close')
+    await finish()
   } else if (registers) await finish()
   else await new Promise(resolve => server.close(() => resolve(finish())))
 }

@@ -76,7 +76,7 @@ test('closeOnSignal - close resolves in a hook, also in the callback of a server
   expect(program.stdout).toContain('still connected\n')
 })
 
-test('closeOnSignal - close resolves in the callback of a socket that is older than the hook', async () => {
+test('closeOnSignal - close resolves after the hook has awaited an older socket', async () => {
   const { program } = await start({ call: 'connectCluster', awaits: 'database' })
   program.signal('SIGTERM')
   expect([(await program.ended).code, program.stderr]).toEqual([0, ''])

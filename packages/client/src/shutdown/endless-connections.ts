@@ -37,6 +37,10 @@ export function followEndlessConnections(): () => void {
   }
 }
 
+export function serversWithEndlessConnections(): Server[] {
+  return [...open].map(({ server }) => server)
+}
+
 export function endEndlessConnections(clock: Clock, isDue: (server: Server) => boolean): void {
   for (const connection of open) {
     const { server, socket, response } = connection

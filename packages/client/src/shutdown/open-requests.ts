@@ -1,6 +1,7 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { EventEmitter } from 'node:events'
 import type { IncomingMessage } from 'node:http'
+import type { Server } from 'node:net'
 
 const REQUEST_CHANNEL = 'http.server.request.start'
 
@@ -22,6 +23,11 @@ export class OpenRequests {
     for (const [reply, { number, bytesBefore }] of this.#open)
       if (!hasBegun(reply, bytesBefore)) return number
     return undefined
+  }
+
+  /** The servers that have open HTTP/1 requests. */
+  get busyServers(): Server[] {
+    return [...this.#open.keys()].flatMap(({ req }) => (req?.socket as { server?: Server })?.server ?? [])
   }
 
   followServer(server: object): void {

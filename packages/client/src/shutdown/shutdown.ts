@@ -13,7 +13,7 @@ import {
   type Logger,
   type Timer,
 } from '@conclave/core'
-import { endEndlessConnections } from './endless-connections.ts'
+import { endEndlessConnections, serversWithEndlessConnections } from './endless-connections.ts'
 import { isInHookOf, runAsHookOf } from './hook-context.ts'
 import { OpenRequests } from './open-requests.ts'
 
@@ -122,8 +122,9 @@ export class Shutdown {
     const { promise, resolve } = deferred()
     this.#runningHook = promise
     this.endAllWebSocketsSoon()
+    const busyServers = new Set([...this.requests.busyServers, ...serversWithEndlessConnections()])
     try {
-      await runAsHookOf(this, () => (this.settings.passSignal === true ? hook(signal) : hook()))
+      await runAsHookOf(this, busyServers, () => (this.settings.passSignal === true ? hook(signal) : hook()))
     } finally {
       this.#runningHook = undefined
       resolve()
