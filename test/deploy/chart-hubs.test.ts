@@ -232,7 +232,9 @@ test('chart - a hub explains a volume that root owns', { tags: ['root', 'apache-
   for (const volume of ['data', 'backups']) {
     const pod = new Pod(sandboxes, objects, 'StatefulSet/shop-hub', 'shop-hub-0')
     chownSync(sandboxes.volume(`${volume}-shop-hub-0`), 0, 0)
-    await (await pod.start()).process.ended
+    await (
+      await pod.start()
+    ).process.ended
     expect(pod.process.stderr).toMatch(new RegExp(`(?=.*/${volume})(?=.*user 1000).*the owner of`))
   }
 })
