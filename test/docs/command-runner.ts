@@ -8,7 +8,7 @@ import { announcedOr, root } from './examples.ts'
 /** Separates the output of the commands. */
 const MARK = '=== next command ==='
 
-/** Runs the commands of documents with `conclave` on the path. Each example has a folder of its own. */
+/** Runs the commands of documents with `conclave` on the path. Without a project, each example has a folder of its own. */
 export class CommandRunner implements AsyncDisposable {
   readonly #folder = new TemporaryFolder()
   #count = 0
@@ -18,13 +18,18 @@ export class CommandRunner implements AsyncDisposable {
     mkdirSync(bin)
     writeFileSync(join(bin, 'conclave'), `#!/bin/sh\nexec '${process.execPath}' '${program}' "$@"\n`)
     chmodSync(join(bin, 'conclave'), 0o755)
+    writeFileSync(join(bin, 'npx'), '#!/bin/sh\nexec "$@"\n', { mode: 0o755 })
   }
 
   /** Compares the output of each command with the document. */
-  async run(documented: CommandExample, env: Readonly<Record<string, string>>): Promise<void> {
+  async run(
+    documented: CommandExample,
+    env: Readonly<Record<string, string>>,
+    project?: string,
+  ): Promise<void> {
     const example = atPort(documented, await freePort())
-    const cwd = join(this.#folder.path, String(this.#count++))
-    mkdirSync(cwd)
+    const cwd = project ?? join(this.#folder.path, String(this.#count++))
+    mkdirSync(cwd, { recursive: true })
     const shell = new TestProcess('sh', ['-c', scriptOf(example)], {
       cwd,
       env: { PATH: `${join(this.#folder.path, 'bin')}:${process.env['PATH']}`, ...env },

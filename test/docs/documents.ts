@@ -1,11 +1,13 @@
 import { readdirSync } from 'node:fs'
 import { root } from './examples.ts'
 
-const RECIPES = readdirSync(`${root}docs/recipes`).filter(name => name !== 'README.md')
+export const RECIPES = readdirSync(`${root}docs/recipes`)
+  .filter(name => name !== 'README.md')
+  .map(name => `docs/recipes/${name}`)
 
 /** Each block of TypeScript in these documents runs alone. */
 export const WITH_PROGRAMS = [
-  ...RECIPES.map(name => `docs/recipes/${name}`),
+  ...RECIPES,
   'packages/client/README.md',
   'packages/recipes/README.md',
   'packages/discovery/README.md',

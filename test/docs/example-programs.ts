@@ -59,6 +59,7 @@ export class ExamplePrograms {
     const program = new TestProcess(process.execPath, [this.#fileOf(example, '.js')], {
       // The next build deletes the files that the example creates.
       cwd: this.#folder,
+      env: { CONCLAVE_CONNECT: this.#connectString + this.#chrootOf(example) },
     })
     let hasEnded = false
     void program.ended.then(() => (hasEnded = true))

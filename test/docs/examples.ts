@@ -11,8 +11,8 @@ export const root = fileURLToPath(new URL('../..', import.meta.url))
  * - `// tasks.ts` as the first line makes it a file that the other blocks can import. `// tasks.ts, continued` appends to that file.
  * - `// Goes on until it is stopped.` marks a program that does not end.
  *
- * An address of a server (`127.0.0.1:2181`, or several) stands for an empty tree on the server of the test. So does the default of
- * `connectCluster`.
+ * An address of a server (`127.0.0.1:2181`, or several) stands for an empty tree on the server of the test. So does a connection
+ * without an address.
  */
 export interface Example {
   readonly document: string

@@ -53,6 +53,11 @@ export class Page implements AsyncDisposable {
     return `embedded:${defaultDataFolder(this.folder, this.#env)}`
   }
 
+  /** The variables with which another program finds the project's server. */
+  get dataEnv(): Readonly<Record<string, string>> {
+    return { XDG_DATA_HOME: this.#env.XDG_DATA_HOME }
+  }
+
   write(name: string, text: string): void {
     writeFileSync(join(this.folder, name), this.#rewrite(text))
   }

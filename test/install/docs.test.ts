@@ -4,10 +4,11 @@ import { defaultDataFolder, EmbeddedEngine, ZooKeeper } from 'conclave'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { CommandRunner } from '../docs/command-runner.ts'
 import { commandsIn } from '../docs/commands.ts'
-import { WITH_COMMANDS, WITH_PROGRAMS } from '../docs/documents.ts'
+import { RECIPES, WITH_COMMANDS, WITH_PROGRAMS } from '../docs/documents.ts'
 import { ExamplePrograms } from '../docs/example-programs.ts'
-import { atServer, examplesIn, filesOf, root } from '../docs/examples.ts'
+import { atServer, examplesIn, filesOf, readDocument, root } from '../docs/examples.ts'
 import { followGettingStarted, followReadme } from '../docs/first-steps.ts'
+import { Page } from '../docs/page.ts'
 import { typeErrorsOfExamples } from '../docs/type-errors.ts'
 import { Project, tsc } from './project.ts'
 
@@ -117,5 +118,14 @@ function countsOf(ending: string): string[] {
 }
 
 test('install - the programs of the README', () => followReadme(join(project, 'node_modules')))
+
+test.each(RECIPES)('install - %s runs as printed, without a server or a setting', async document => {
+  expect(readDocument(document)).not.toMatch(/:2181|^(\$ )?conclave /m)
+  await using page = new Page(document, { nodeModules: join(project, 'node_modules') })
+  for (const example of page.examples) await page.run(example)
+  await using fresh = new Page(document, { nodeModules: join(project, 'node_modules') })
+  await using runner = new CommandRunner(conclave)
+  for (const commands of fresh.commands) await runner.run(commands, fresh.dataEnv, fresh.folder)
+})
 
 test('install - Getting started', () => followGettingStarted(join(project, 'node_modules')))
