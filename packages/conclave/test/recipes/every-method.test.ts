@@ -46,7 +46,9 @@ describe.for(Object.entries({ ...RECIPE_ROWS, ...DISCOVERY_ROWS }))('%s', ([, ro
       if (when === 'after') scene.call()
       await scene.pass(5_000)
       expect(scene.zk.state).toBe('closed')
-      expect(scene.outcomes[0]).toMatch(/^(ok|CLIENT_CLOSED|CLOSED|LEASE_ENDED|CONNECTION_LOSS)$/)
+      expect(scene.outcomes[0]).toMatch(
+        row.skips ? /^(ok|false)$/ : /^(ok|CLIENT_CLOSED|CLOSED|LEASE_ENDED|CONNECTION_LOSS)$/,
+      )
     },
   )
 
@@ -55,7 +57,9 @@ describe.for(Object.entries({ ...RECIPE_ROWS, ...DISCOVERY_ROWS }))('%s', ([, ro
       await using scene = await Scene.start(row)
       scene.killServer()
       scene.call()
-      expect((await scene.outcomesWithin(20_000))[0]).toMatch(/^(ok|CONNECTION_LOSS)$/)
+      expect((await scene.outcomesWithin(20_000))[0]).toMatch(
+        row.skips ? /^false$/ : /^(ok|CONNECTION_LOSS)$/,
+      )
     })
     return
   }

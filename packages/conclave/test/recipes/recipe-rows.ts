@@ -1,3 +1,4 @@
+import type { ZooKeeper } from '@conclave/client'
 import {
   Barrier,
   Config,
@@ -22,8 +23,19 @@ import {
   TreeCache,
   TtlLocks,
 } from '@conclave/recipes'
+import { cronCoordinator } from '../../src/api/cron-once/cron-coordinator.ts'
+import { oncePerCluster } from '../../src/api/cron-once/once-per-cluster.ts'
 import { cron } from '../../src/api/cron.ts'
 import { lifecycleRows, rowsOf, started, type Row } from './row.ts'
+
+const TICK_MS = 10_000
+
+/** The call is one tick of a timer. The next tick follows, because it ends the wait for a server. */
+const tickRow = (create: (zk: ZooKeeper) => () => Promise<boolean>): Row =>
+  rowsOf(zk => ({ tick: create(zk), clock: zk.platform.clock }))(
+    ({ tick, clock }) => (clock.setTimer(TICK_MS, () => void tick()), tick()),
+    { limits: 'none', others: 'false', skips: true },
+  )
 
 const client = rowsOf(zk => zk)
 const barrier = rowsOf(zk => new Barrier(zk, '/r'))
@@ -171,6 +183,20 @@ export const RECIPE_ROWS: Record<string, Row> = {
     lockAll([new Lock(zk, '/r/a'), new Lock(zk, '/r/b')], limits).then(release),
   ),
   lockGraph: client((zk, limits) => lockGraph(zk, '/seeded', limits)),
+  oncePerCluster: tickRow(zk => {
+    const once = oncePerCluster(zk, 'r', TICK_MS, () => true)
+    return async () => (await once()) === true
+  }),
+  cronCoordinator: tickRow(zk => {
+    const coordinator = cronCoordinator(zk)
+    return async () => {
+      const key = `r:${new Date(zk.platform.clock.wallMs()).toISOString()}`
+      // node-cron skips a tick whose coordinator rejects.
+      const runs = await coordinator.shouldRun(key).catch(() => false)
+      if (runs) coordinator.onComplete(key)
+      return runs
+    }
+  }),
   readSchedule: client(async (zk, limits) => (await readSchedule(zk, '/r', limits)) === null),
 }
 

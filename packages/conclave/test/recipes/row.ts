@@ -14,6 +14,8 @@ export interface Row {
   readonly limits?: 'signal' | 'none'
   /** The outcome of four of five simultaneous calls. Default `ok`. */
   readonly others?: string
+  /** Whether the call resolves with `false` if it loses its server or its client. */
+  readonly skips?: boolean
   /** Default `ok`. */
   readonly afterExpiry?: string
   /** The outcome if the recipe is closed during the call. Default `CLOSED`. */

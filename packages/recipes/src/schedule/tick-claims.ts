@@ -73,11 +73,17 @@ export class TickClaims {
   }
 
   /** Claims no further tick, and waits for the running ticks, for at most `drainTimeoutMs`. */
-  close(): Promise<void> {
+  async close(): Promise<void> {
     this.#isClosed = true
     // During an outage, a waiting claim would only delay the exit.
-    this.#giveUpAfter?.(this.#zk.state === 'connected' ? GRACE_MS : 0)
-    return shutdownOf(this.#zk).within(`the running tick of ${this.name}`, () => Promise.all(this.#open))
+    const limitWait = (): void => this.#giveUpAfter?.(this.#zk.state === 'connected' ? GRACE_MS : 0)
+    limitWait()
+    const unsubscribe = this.#zk.on('state', limitWait)
+    try {
+      await shutdownOf(this.#zk).within(`the running tick of ${this.name}`, () => Promise.all(this.#open))
+    } finally {
+      unsubscribe()
+    }
   }
 
   /** Reports a problem with one tick, also to a program without a logger. */
