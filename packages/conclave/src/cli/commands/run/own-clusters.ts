@@ -8,6 +8,8 @@ import { defaultDataFolder, defaultStoreOf, makeServerFolder, unusableFolder } f
 
 // The clusters that `conclave run` starts, one for each job, on the project's own embedded server.
 
+const OWN_NAME = /^run-(\d+)-[0-9a-f]+$/
+
 /** The name of a cluster that lives as long as this process. `suffix` distinguishes the clusters of one process. */
 export function ownClusterName(suffix: string): string {
   return `run-${process.pid}-${suffix}`
@@ -33,10 +35,18 @@ export async function removeOwnCluster(zk: ZooKeeper, name: string): Promise<voi
   await removeCluster(zk, name)
 }
 
+/** Returns a cluster with members that no `conclave run` has started. */
+export async function findRunningCluster(zk: ZooKeeper): Promise<string | undefined> {
+  const names = (await clusterNames(zk)).filter(name => !OWN_NAME.test(name))
+  for (const name of names.includes('default') ? new Set(['default', ...names]) : names)
+    if (await hasMembers(zk, name)) return name
+  return undefined
+}
+
 /** Removes the clusters of processes that ended without doing so, for example after SIGKILL. */
 export async function removeAbandonedClusters(zk: ZooKeeper): Promise<void> {
   for (const name of await clusterNames(zk)) {
-    const [, pid] = /^run-(\d+)-[0-9a-f]+$/.exec(name) ?? []
+    const [, pid] = OWN_NAME.exec(name) ?? []
     if (pid === undefined || signalProcess(Number(pid), 0)) continue
     // A process in another container looks dead by its pid. Releases up to 0.4.0 take no lock, but have members.
     await using lock = await lockOwnCluster(name)

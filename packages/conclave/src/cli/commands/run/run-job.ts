@@ -9,6 +9,7 @@ import {
 import {
   abortAfter,
   deferred,
+  forShell,
   nodeClock,
   nodePlatform,
   orAborted,
@@ -25,7 +26,13 @@ import { LineWriter } from '../../terminal/line-writer.ts'
 import { startLocalCluster } from '../../../api/local-cluster/local-cluster.ts'
 import { showNodeWarnings } from '../../../api/local-cluster/node-log.ts'
 import { count, describeUnreachable, say } from '../../terminal/output.ts'
-import { lockOwnCluster, ownClusterName, removeAbandonedClusters, removeOwnCluster } from './own-clusters.ts'
+import {
+  findRunningCluster,
+  lockOwnCluster,
+  ownClusterName,
+  removeAbandonedClusters,
+  removeOwnCluster,
+} from './own-clusters.ts'
 import { reportOutages } from '../../connecting/report-outages.ts'
 import { checkTaskExists, parseTaskReference, taskNameOf } from '../../input/task-modules.ts'
 import { collectInputs, type Inputs, type InputValues } from '../../input/inputs.ts'
@@ -105,6 +112,7 @@ async function runOnOwnCluster(options: RunJobOptions, output: LineWriter): Prom
     signal,
   })
   await using cluster = await connectCluster({ connect: local.connect, cluster: name, signal })
+  await warnOfRunningCluster(cluster)
   if (options.job.distribution === 'static') await allWorkers(cluster, nodes - 1, signal)
   const tidying = tidyUp(removeAbandonedClusters(cluster.zk))
   try {
@@ -113,6 +121,14 @@ async function runOnOwnCluster(options: RunJobOptions, output: LineWriter): Prom
     await local.close()
     await Promise.all([tidying, tidyUp(removeOwnCluster(cluster.zk, name))])
   }
+}
+
+async function warnOfRunningCluster({ zk }: Cluster): Promise<void> {
+  // Another identity's cluster may be unreadable, which must not fail this job.
+  const name = await findRunningCluster(zk).catch(() => undefined)
+  if (name === undefined) return
+  const flags = `--connect embedded:${name === 'default' ? '' : ` --cluster ${forShell(name)}`}`
+  say(`This job runs on its own nodes. To use the project's running cluster instead, add ${flags}`)
 }
 
 /**

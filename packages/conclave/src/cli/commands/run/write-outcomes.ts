@@ -10,6 +10,7 @@ import type { LineWriter } from '../../terminal/line-writer.ts'
 import { count, jsonLine } from '../../terminal/output.ts'
 import { showProgress, type Progress } from '../../terminal/progress.ts'
 import type { Inputs } from '../../input/inputs.ts'
+import { SlotAdvice } from './slot-advice.ts'
 
 export interface OutcomeOptions {
   /**
@@ -33,12 +34,9 @@ export async function writeOutcomes(
   signal.addEventListener('abort', () => progress.stop(), { once: true })
   const reading = new AbortController()
   const untilEnd = AbortSignal.any([signal, reading.signal])
-  void showStalls(cluster, job.id, progress, untilEnd).catch(() => {})
-  if (process.stderr.isTTY) {
-    // If this command started the cluster, its nodes already print to this terminal.
-    const isOwn = connection.connect === undefined
-    void showEvents(job, progress, isOwn, untilEnd).catch(() => {})
-  }
+  const isOwn = connection.connect === undefined
+  void showBottlenecks(cluster, job.id, progress, isOwn, untilEnd).catch(() => {})
+  if (process.stderr.isTTY) void showEvents(job, progress, isOwn, untilEnd).catch(() => {})
   const files = Symbol.asyncIterator in inputs ? [] : inputs
   let done = 0
   let failed = 0
@@ -65,11 +63,12 @@ export async function writeOutcomes(
   return failed
 }
 
-/** Says why no node can run the job, whenever the leader has a new reason. */
-async function showStalls(
+/** Says why no node can run the job, whenever the leader has a new reason. Also says once if the job lacks slots. */
+async function showBottlenecks(
   cluster: Cluster,
   id: string,
   progress: Progress,
+  isOwn: boolean,
   signal: AbortSignal,
 ): Promise<void> {
   // A short job is spared the connections to all nodes.
@@ -82,6 +81,16 @@ async function showStalls(
     told = job.stalled
     if (told !== undefined) progress.interrupt(`The job waits: ${forOneLine(told)}`)
   })
+  const advice = new SlotAdvice(id)
+  observer.on('lost', ({ nodeId }) => advice.forget(nodeId))
+  observer.on('report', report => {
+    const flags = advice.add(report)
+    if (flags === undefined) return
+    const remedy = isOwn ? `add ${flags}` : `start the nodes with ${flags}`
+    progress.interrupt(
+      `All slots are busy, but the processors are idle. To run more tasks at once, ${remedy}`,
+    )
+  })
   await aborted(signal)
 }
 
@@ -93,6 +102,7 @@ async function showEvents(
   signal: AbortSignal,
 ): Promise<void> {
   for await (const event of job.events({ signal })) {
+    // If this command started the cluster, its nodes already print to this terminal.
     if (isOwn && (event.type === 'stdout' || event.type === 'stderr')) continue
     progress.interrupt(describeEvent(event))
   }
