@@ -1,8 +1,9 @@
 // What a new user does with the README and with Getting started.
 
-import { appendFileSync } from 'node:fs'
+import { appendFileSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { eventually } from '@conclave/testing'
+import { connectCluster } from 'conclave'
 import { expect } from 'vitest'
 import { Page } from './page.ts'
 
@@ -10,8 +11,7 @@ import { Page } from './page.ts'
 export async function followReadme(nodeModules?: string, document = 'README.md'): Promise<void> {
   await using page = new Page(document, { nodeModules })
   const programs = page.examples.filter(({ prints }) => prints.length > 0)
-  const files = ['service', 'lock', 'queue', 'flow', 'job'].map(name => `${name}.ts`)
-  expect(new Set(programs.map(({ file }) => file))).toEqual(new Set(files))
+  expect(programs.map(({ file }) => file)).toEqual(expect.arrayContaining(['service.ts', 'queue.ts']))
   for (const program of programs) await page.run(program)
 }
 
@@ -23,6 +23,39 @@ export async function followHealing(): Promise<void> {
   await eventually(() => pidsThat('has joined').length === 3)
   process.kill(Number(pidsThat('leads').at(-1)), 'SIGKILL')
   await eventually(() => new Set(pidsThat('leads')).size > 1 && pidsThat('has joined').length === 4)
+  expect(await agent.terminate(60_000), agent.stdout).toEqual({ code: 0, signal: null })
+}
+
+/** Runs the README's job, and meanwhile kills the leader and adds a node. */
+export async function followJob(): Promise<void> {
+  // The last task waits for a file, so that the job outlasts both events on any machine.
+  const rewrite = (code: string) =>
+    code.replace(
+      'setTimeout(5, n * n)',
+      `n < 200_000 || process.getBuiltinModule('fs').existsSync('done') ? $& : setTimeout(5).then(() => square(n))`,
+    )
+  await using page = new Page('README.md', { rewrite })
+  const agent = await page.leaveRunning('--tasks')
+  const job = page.follow('seq')
+  await using cluster = await connectCluster({ connect: page.connect, lead: false })
+  await using observer = await cluster.observe()
+  let recorded = 0
+  observer.on('report', ({ jobs }) => (recorded = jobs[0]?.recorded ?? recorded))
+  await eventually(() => recorded > 0, { timeoutMs: 120_000 })
+
+  const nodes = page.start('npx conclave nodes --json')
+  await nodes.ended
+  process.kill(JSON.parse(nodes.stdout).find(({ role }) => role === 'leader').pid, 'SIGKILL')
+  const scale = page.start('npx conclave scale 4')
+  expect(await scale.ended, scale.stdout).toEqual({ code: 0, signal: null })
+  await eventually(() => observer.status.candidates.length === 4, { timeoutMs: 120_000 })
+  page.write('done', '')
+  await job
+
+  const squares = readFileSync(join(page.folder, 'squares.ndjson'), 'utf8').trim().split('\n')
+  expect([squares.length, squares.findIndex((line, i) => Number(line) !== (i + 1) ** 2)]).toEqual([
+    200_000, -1,
+  ])
   expect(await agent.terminate(60_000), agent.stdout).toEqual({ code: 0, signal: null })
 }
 

@@ -18,3 +18,7 @@ test("docs - the README's commands for three machines are those of the guide, in
   expect(tested.filter(command => shown.includes(command))).toEqual(shown)
   expect(section).toContain(`all ${tested.length} commands`)
 })
+
+test('docs - the README has at most 1,000 words', () => {
+  expect(readDocument('README.md').match(/\S+/g)!.length).toBeLessThanOrEqual(1_000)
+})

@@ -49,7 +49,14 @@ await test('the programs of the README', async context => {
     program.kill()
   }
   mkdirSync('texts/old', { recursive: true })
-  write([['texts/old/a.txt', 'two words']])
+  write([
+    ['texts/old/a.txt', 'two words'],
+    [
+      'tasks.ts',
+      `import { readFileSync } from 'node:fs'
+export const countWords = (path: string) => ({ words: readFileSync(path, 'utf8').split(' ').length })`,
+    ],
+  ])
   for (const pattern of ['texts\\O*\\*.TXT', '.\\texts\\', join(process.cwd(), 'texts', '**', '*.txt')])
     assert.match(await run(['conclave', 'run', '.\\tasks.ts#countWords', '--input', pattern]), /"words":2/)
   assert.match(await run(['conclave', 'doctor']), /no problem/i)
