@@ -12,7 +12,7 @@ const INTRODUCTION = `A new program should name the latest version of the defaul
 | where | write |
 | --- | --- |
 | \`connectCluster\`, \`joinCluster\`, \`testCluster\`, \`ZooKeeper.connect\`, \`startAgent\`, \`startLocalCluster\` | \`defaults: '${LATEST}'\` |
-| \`conclave up\`, also with \`--systemd\` or an ecosystem file | \`--defaults ${LATEST}\` |
+| \`conclave up\`, also with \`--systemd\` or an ecosystem file, and \`conclave config watch\` | \`--defaults ${LATEST}\` |
 | an app in an ecosystem file | \`conclave: { defaults: '${LATEST}' }\` |
 
 - **The defaults of a released version never change.** Each version includes the earlier versions. Without a version, the defaults are those of 0.9.0.
@@ -54,11 +54,12 @@ function optionRow({ calls, condition, option, value, reason }) {
 }
 
 function flagRow({ flags: [on, off] = [], key, value, appliesTo, reason }) {
+  const hasKey = appliesTo !== 'configWatch'
   return [
     on === undefined ? 'none' : code(value === true ? on : `${on} ${value}`),
-    code(`${key}: ${literal(value)}`),
+    hasKey ? code(`${key}: ${literal(value)}`) : 'none',
     CONDITIONS[appliesTo],
-    [off, `${key}: false`].filter(Boolean).map(code).join(' or '),
+    [off, hasKey && `${key}: false`].filter(Boolean).map(code).join(' or '),
     reason,
   ]
 }

@@ -37,6 +37,53 @@ function options(env: Record<string, string> = {}) {
 const config = (args: readonly string[], env = {}) => runConclave(['config', ...args], options(env))
 const watch = (...args: string[]) => startConclave(['config', 'watch', ...args], options())
 
+describe('conclave config watch with a failing program', () => {
+  /** Prints its value, and fails unless a file has that name. */
+  const RELOAD = ['--', 'sh', '-c', 'read value; echo $value; test -e "ok-$value" # s3cret']
+  const rejectionsOf = async name => JSON.parse((await config(['get', name, '--json'])).stdout).rejections
+  const store = async (name, value) => {
+    await zk.ensurePath(`/config/${name}`)
+    await zk.setData(`/config/${name}`, value)
+  }
+
+  test.each([
+    ['retry', ['--retry'], '11'],
+    ['defaults', ['--defaults', '0.10'], '12'],
+  ])('with %s, it repeats until it succeeds or the value changes', async (name, flags, value) => {
+    await store(name, '10')
+    const watcher = watch(name, ...flags, ...RELOAD)
+    await eventually(() => watcher.stdout.startsWith('10\n10\n'))
+    await store(name, value)
+    await eventually(() => watcher.stdout.includes(value))
+    await eventually(async () => (await rejectionsOf(name))?.count === 1)
+    writeFileSync(join(folder.path, `ok-${value}`), '')
+    await eventually(async () => (await rejectionsOf(name)) === undefined)
+    expect(watcher.stdout).toMatch(new RegExp(`^(10\n)+(${value}\n){2,}$`))
+
+    await store(name, '13')
+    await eventually(() => watcher.stdout.includes('13'))
+    expect(await watcher.terminate(60_000)).toEqual({ code: 0, signal: null })
+  })
+
+  test.each([
+    ['once', []],
+    ['no-retry', ['--defaults', '0.10', '--no-retry']],
+  ])('with %s, it runs once per value, and the views show the failure', async (name, flags) => {
+    await store(name, '20')
+    const watcher = watch(name, ...flags, ...RELOAD)
+    await eventually(async () => (await rejectionsOf(name)) !== undefined)
+    const { stderr } = await config(['list'])
+    expect(stderr).toContain("the program of 'config watch' has failed: it has ended with exit code 1")
+    expect(stderr).not.toContain('s3cret')
+    // The second watcher repeats its program twice, which gives the first watcher time to repeat too.
+    const repeater = watch(name, '--retry', ...RELOAD)
+    await eventually(() => repeater.stdout.startsWith('20\n20\n20\n'))
+    await Promise.all([watcher, repeater].map(each => each.terminate(60_000)))
+    expect(watcher.stdout).toBe('20\n')
+    expect(await rejectionsOf(name)).toBeUndefined()
+  })
+})
+
 describe('conclave config', () => {
   test(
     'watch - it runs a program at the start and after each change, and prints values without one',

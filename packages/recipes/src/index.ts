@@ -6,7 +6,12 @@ export { awaitBriefly, awaitCleanUp } from './clean-up.ts'
 export { followConfigChanges } from './config/config-changes.ts'
 export * from './config/config-errors.ts'
 export { HISTORY_ROOT, renumberedVersion } from './config/config-history.ts'
-export { readRejections, withRejections, type ConfigRejections } from './config/config-rejections.ts'
+export {
+  readRejections,
+  RejectionRecord,
+  withRejections,
+  type ConfigRejections,
+} from './config/config-rejections.ts'
 export type { ConfigVersion } from './config/config-version.ts'
 export * from './config/config-watch.ts'
 export * from './config/config.ts'

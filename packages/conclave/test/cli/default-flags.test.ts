@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { watchCommand } from '../../src/cli/commands/config/watch.ts'
 import { upCommand } from '../../src/cli/commands/up/command.ts'
 import { withDefaults, type UpFlags } from '../../src/cli/commands/up/up-options.ts'
 import { DEFAULT_FLAGS } from '../../src/cli/input/default-flags.ts'
@@ -20,11 +21,12 @@ test('default flags - the rows of 0.10 never change after its release', () => {
     ['connectedPath', '/.conclave/connected', 'stablePort'],
     ['openStdin', true, 'app'],
     ['preferDeployEnv', true, 'app'],
+    ['retry', true, 'configWatch'],
   ])
 })
 
 test('default flags - each flag of a row sets its key, and has a negation', () => {
-  const { options } = upCommand()
+  const options = [...upCommand().options, ...watchCommand().options]
   for (const { key, flags } of DEFAULT_FLAGS.filter(row => row.flags !== undefined))
     expect(options.filter(option => option.attributeName() === key).map(({ long }) => long)).toEqual(flags)
 })

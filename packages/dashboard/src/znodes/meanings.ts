@@ -15,7 +15,10 @@ const MEANINGS: readonly (readonly [pattern: RegExp, meaning: string])[] = [
   [/^\/conclave\/[^/]+\/jobs\/[^/]+\/results/, 'The results of a job: one line for each task.'],
   [/^\/conclave\/[^/]+\/jobs\/[^/]+$/, 'A job. Its state becomes "finished" together with the last result.'],
   [/^\/config\//, 'A configuration. Services & locks shows its history.'],
-  [/^\/config-rejections(\/|$)/, 'The running processes whose schema rejects a stored configuration.'],
+  [
+    /^\/config-rejections(\/|$)/,
+    'The running processes whose schema or reload command rejects a stored configuration.',
+  ],
   [/^\/elections(\/|$)/, 'The elections among your programs. The overview shows their leaders.'],
   [
     /^\/service-problems(\/|$)/,

@@ -32,7 +32,9 @@ const Rejections = z
       .describe('At most 20.'),
   })
   .optional()
-  .describe('The running processes whose schema rejects this version. They keep their last valid version.')
+  .describe(
+    'The running processes whose schema or reload command rejects this version. They keep their last valid version.',
+  )
 
 /** The names of the configurations. */
 export const Configs = z

@@ -8,9 +8,6 @@ import { ifReadable } from '../if-readable.ts'
 import { PersistentNode } from '../persistent-node.ts'
 import { recipePath } from '../recipe-path.ts'
 import { encodeRecord } from '../record-format.ts'
-import type { InvalidConfigError } from './config-errors.ts'
-import type { ConfigVersion } from './config-version.ts'
-import { rejectionReason } from './rejection-reason.ts'
 
 const ROOT = '/config-rejections'
 const MAX_LISTED = 20
@@ -22,7 +19,7 @@ export interface ConfigRejections {
   readonly processes: { readonly process: string; readonly reason: string }[]
 }
 
-/** The record of one watch. */
+/** The record of one watch. @internal */
 export class RejectionRecord {
   readonly #zk: ZooKeeper
   readonly #configPath: string
@@ -34,11 +31,11 @@ export class RejectionRecord {
   }
 
   /** Never rejects. */
-  async publish({ version, value }: ConfigVersion, { issues }: InvalidConfigError): Promise<void> {
+  async publish(version: bigint, reason: string): Promise<void> {
     this.withdraw()
     try {
       const path = childPath(folderOf(this.#configPath), prefixOf(version) + uuid(this.#zk.platform.random))
-      const data = encodeRecord({ process: processName(), reason: rejectionReason(issues, value) })
+      const data = encodeRecord({ process: processName(), reason })
       this.#node = new PersistentNode(this.#zk, path, { data })
       await this.#node.start()
     } catch {
@@ -46,6 +43,7 @@ export class RejectionRecord {
     }
   }
 
+  /** Does nothing without a record. */
   withdraw(): void {
     this.#node?.close().catch(() => {})
     this.#node = undefined

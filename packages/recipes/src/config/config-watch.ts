@@ -20,6 +20,7 @@ import { RejectionRecord } from './config-rejections.ts'
 import { readState } from './config-state.ts'
 import type { ConfigVersion } from './config-version.ts'
 import { LocalCopy } from './local-copy.ts'
+import { rejectionReason } from './rejection-reason.ts'
 
 /** `signal` and `timeoutMs` limit the wait for the first value. */
 export interface ConfigWatchOptions extends WaitOptions {
@@ -164,7 +165,8 @@ export class ConfigWatch<T> {
     } catch (error) {
       if (!(error instanceof InvalidConfigError)) throw error
       if (this.#current === undefined) await this.#useOldVersion()
-      if (stored !== null && this.#current !== undefined) void this.#rejection.publish(stored, error)
+      if (stored !== null && this.#current !== undefined)
+        void this.#rejection.publish(stored.version, rejectionReason(error.issues, stored.value))
       this.#report(error)
       return this.#known.reject(error)
     }

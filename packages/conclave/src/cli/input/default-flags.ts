@@ -3,13 +3,14 @@
 
 import { includesDefaultsOf, type DefaultsVersion } from '../../api/defaults/versions.ts'
 
-/** The settings that have a row, by their keys under `conclave` in an ecosystem file. */
+/** The settings that have a row, by their keys under `conclave` in an ecosystem file. Only `config watch` has `retry`. */
 export interface DefaultValues {
   readonly rollback?: boolean
   readonly startOffline?: boolean
   readonly connectedPath?: string | false
   readonly openStdin?: boolean
   readonly preferDeployEnv?: boolean
+  readonly retry?: boolean
 }
 
 /** A row applies only if its condition holds. */
@@ -18,6 +19,7 @@ export const CONDITIONS = {
   savedPlan: 'a program or an app, if the user has a home folder or `XDG_DATA_HOME`',
   stablePort: 'a program or an app with a stable port',
   app: 'an app of an ecosystem file',
+  configWatch: 'the program of `config watch`',
 } as const
 
 export type Condition = keyof typeof CONDITIONS
@@ -25,7 +27,7 @@ export type Condition = keyof typeof CONDITIONS
 export interface DefaultFlag {
   readonly since: DefaultsVersion
   readonly key: keyof DefaultValues
-  /** The flag of `up`, and the flag that turns it off. In an ecosystem file, the value `false` turns each key off. */
+  /** The flag, and the flag that turns it off. In an ecosystem file, the value `false` turns each key off. */
   readonly flags?: readonly [on: string, off: string]
   readonly value: string | true
   readonly appliesTo: Condition
@@ -74,6 +76,14 @@ export const DEFAULT_FLAGS: readonly DefaultFlag[] = [
     appliesTo: 'app',
     reason:
       "With `--env production`, pm2 lets `deploy.production.env` override an app's `env`, which often has development values.",
+  },
+  {
+    since: '0.10',
+    key: 'retry',
+    flags: ['--retry', '--no-retry'],
+    value: true,
+    appliesTo: 'configWatch',
+    reason: 'A reload that fails once does not leave its host with an old value until the next change.',
   },
 ]
 

@@ -1,4 +1,4 @@
-// The flag `--defaults` of `up`. `default-flags.ts` has its table.
+// The flag `--defaults` of `up` and `config watch`. `default-flags.ts` has its table.
 
 import { parseArgs } from 'node:util'
 import { Option } from 'commander'

@@ -1,14 +1,34 @@
-import { messageOf, processGroups } from '@conclave/core'
+import { Backoff, messageOf, nodePlatform, processGroups, sleep } from '@conclave/core'
+import type { RejectionRecord } from '@conclave/recipes'
 import { say } from '../../terminal/output.ts'
+
+const RETRY_BACKOFF = { baseMs: 1_000, maxMs: 30_000 }
+
+interface Change {
+  readonly value: string
+  /** Absent for a configuration that does not exist. */
+  readonly version: bigint | undefined
+}
+
+interface Settings {
+  readonly retries: boolean
+  /** Shows a failure in the views of the configuration. */
+  readonly rejection: RejectionRecord
+  /** Ends the retries. */
+  readonly signal: AbortSignal
+}
 
 /** Runs a program for each value, one at a time. Skips values that a newer one has replaced meanwhile. */
 export class ProgramPerChange {
   readonly #program: readonly string[]
-  #next: string | undefined
+  readonly #settings: Settings
+  #next: Change | undefined
+  #superseded = new AbortController()
   #running: Promise<void> | undefined
 
-  constructor(program: readonly string[]) {
+  constructor(program: readonly string[], settings: Settings) {
     this.#program = program
+    this.#settings = settings
   }
 
   /** Resolves when no program is running. */
@@ -17,17 +37,37 @@ export class ProgramPerChange {
   }
 
   /** Passes the value to the standard input of the program. */
-  run(value: string): void {
-    this.#next = value
+  run(change: Change): void {
+    this.#next = change
+    this.#superseded.abort()
     this.#running ??= this.#runAll().finally(() => (this.#running = undefined))
   }
 
   async #runAll(): Promise<void> {
     while (this.#next !== undefined) {
-      const value = this.#next
+      const change = this.#next
       this.#next = undefined
+      this.#superseded = new AbortController()
+      await this.#apply(change, this.#superseded.signal)
+    }
+  }
+
+  async #apply({ value, version }: Change, superseded: AbortSignal): Promise<void> {
+    const { retries, rejection, signal } = this.#settings
+    const backoff = new Backoff(nodePlatform.random, RETRY_BACKOFF)
+    let reported: string | undefined
+    for (;;) {
       const problem = await this.#runOnce(value)
-      if (problem !== undefined) say(`${this.#program.join(' ')}: ${problem}`)
+      if (problem === undefined) return rejection.withdraw()
+      say(`${this.#program.join(' ')}: ${problem}`)
+      // The record omits the arguments, because they may contain secrets.
+      if (version !== undefined && problem !== reported)
+        void rejection.publish(version, `the program of 'config watch' has failed: ${problem}`)
+      reported = problem
+      if (!retries) return
+      const givenUp = AbortSignal.any([signal, superseded])
+      await sleep(nodePlatform.clock, backoff.nextDelayMs(), givenUp).catch(() => {})
+      if (givenUp.aborted) return
     }
   }
 

@@ -2,6 +2,9 @@ import type { ConfigVersion } from '@conclave/recipes'
 import { Command } from 'commander'
 import { versionAsJson } from './describe-version.ts'
 import { ProgramPerChange } from './program-per-change.ts'
+import type { DefaultsVersion } from '../../../api/defaults/versions.ts'
+import { defaultValuesOf } from '../../input/default-flags.ts'
+import { defaultsOption } from '../../input/defaults-option.ts'
 import { aborted, interruptSignal } from '../../interrupt.ts'
 import { LineWriter } from '../../terminal/line-writer.ts'
 import { jsonLine, say } from '../../terminal/output.ts'
@@ -10,6 +13,8 @@ import { addConfigOptions, schemaOption, withConfig, type ConfigValues } from '.
 interface WatchOptions extends ConfigValues {
   readonly json?: true
   readonly localCopy?: string
+  readonly retry?: boolean
+  readonly defaults?: DefaultsVersion
 }
 
 /** How long to wait for the first value. A supervisor can start the command again. */
@@ -29,6 +34,12 @@ export function watchCommand(): Command {
       'cache the last valid value in this file, and start from it if the servers are unreachable',
     )
     .option('--json', 'also print the version, author and time')
+    .option(
+      '--retry',
+      'run a failed program again, with a backoff of up to 30 s, until it succeeds or the value changes',
+    )
+    .option('--no-retry', 'run the program once per value, even with --defaults')
+    .addOption(defaultsOption())
     .addHelpText('after', '\nExample:\n  $ conclave config watch app/limits -- ./reload.sh')
     .action(watch)
 }
@@ -39,15 +50,17 @@ async function watch(
   options: WatchOptions,
   command: Command,
 ): Promise<void> {
-  const { json, localCopy } = options
+  const { json, localCopy, retry = defaultValuesOf(options.defaults, { configWatch: true }).retry } = options
+  const { RejectionRecord } = await import('@conclave/recipes')
   const connection = { ...options, waitForServer: localCopy === undefined }
-  await withConfig(name, connection, command, async config => {
+  await withConfig(name, connection, command, async (config, zk) => {
     const signal = interruptSignal()
     const output = await LineWriter.open(undefined)
-    const programs = program.length === 0 ? undefined : new ProgramPerChange(program)
+    const settings = { retries: retry === true, rejection: new RejectionRecord(zk, config.path), signal }
+    const programs = program.length === 0 ? undefined : new ProgramPerChange(program, settings)
     const show = (version: ConfigVersion | null): void => {
       const value = jsonLine(version?.value ?? null)
-      if (programs !== undefined) programs.run(value)
+      if (programs !== undefined) programs.run({ value, version: version?.version })
       else if (!output.failed.aborted)
         output.push(json && version !== null ? jsonLine(versionAsJson(version)) : value)
     }
@@ -58,6 +71,7 @@ async function watch(
     watch.on('problem', problem => say(problem?.message ?? `${name} is up to date again.`))
     await aborted(AbortSignal.any([signal, output.failed]))
     await programs?.ended
+    settings.rejection.withdraw()
     await output.end()
   })
 }
