@@ -4,8 +4,9 @@ WORKDIR /project
 COPY . rest
 # The installation gets its own files, so that Docker's cache skips it after an edit of the sources.
 # With workspaces, local packages, patches or install scripts, it may need any file.
-RUN if sed -E 's/"conclave" *: *"[^"]*"//' rest/package.json | cat - rest/pnpm-workspace.yaml 2>/dev/null \
-    | grep -Eq '"workspaces"|^packages:|install" *:|[Pp]atch|(file|link|portal):|: *"\.\.?/[^."]*"' || [ -e rest/binding.gyp ]; \
+RUN if paste -s rest/package.json | sed -E 's/"conclave" *: *"[^"]*"//g' | cat - rest/pnpm-workspace.yaml 2>/dev/null \
+    | grep -Eq -e '"workspaces"|^packages:|[Pp]atch' -e '(install|prepublish|preprepare|postprepare)" *:|"dependencies" *: *"' \
+      -e '(file|link|portal):|: *"\.\.?/[^."]*"|\.(tgz|tar|tar\.gz)"|ependencies" *: *\{[^}]*: *"\.' || [ -e rest/binding.gyp ]; \
   then mv rest install && mkdir rest; \
   else mkdir install && cd rest && for name in package.json package-lock.json npm-shrinkwrap.json pnpm-*.yaml .pnpmfile.* \
     yarn.lock .yarn .yarnrc* bun.lock* bunfig.toml .npmrc conclave-*.tgz patches prisma; \

@@ -99,18 +99,25 @@ test.each([
   [{ workspaces: ['lib'] }, true],
   [{ dependencies: { lib: 'file:lib' } }, true],
   [{ dependencies: { lib: './lib' } }, true],
+  [{ dependencies: { lib: './lib.js' } }, true],
+  [{ dependencies: { lib: 'lib-1.0.0.tgz' } }, true],
   [{ scripts: { postinstall: 'node app.js' } }, true],
+  [{ scripts: { prepublish: 'node app.js' } }, true],
+  [{ scripts: { postprepare: 'node app.js' } }, true],
 ])(
   'image - with the manifest %j, the installation depends on the sources: %s',
   async (manifest, isNeeded) => {
     await using project = new Project()
     await installFrom(project, `~/conclave/release/conclave-${version}.tgz`)
     rmSync(join(project.folder, 'package-lock.json'))
+    const lib = JSON.stringify({ name: 'lib', version: '1.0.0' })
     project.write({
-      'package.json': JSON.stringify(manifest),
+      'package.json': JSON.stringify(manifest, null, 2),
       'app.js': "console.log('the application runs')",
-      'lib/package.json': JSON.stringify({ name: 'lib', version: '1.0.0' }),
+      'lib/package.json': lib,
+      'lib.js/package.json': lib,
     })
+    await shell('tar -czf lib-1.0.0.tgz lib', { cwd: project.folder })
     expect(await runInImage(project, 'node app.js')).toContain('the application runs')
     expect(existsSync(project.beside('stage/install/app.js'))).toBe(isNeeded)
   },
