@@ -30,7 +30,9 @@ export const AREAS = {
     test/hub/{machine-events,sick-machines/} test/conclave/freeze test/deploy/{balancer,frozen-,production,support/,systemd,three-machines}`,
   commands: `packages/conclave/ test/conclave/`,
   dashboard: `packages/{dashboard,gateway}/ packages/conclave/src/lessons/ deploy/monitoring/ test/gateway/ test/deploy/{alerts,monitoring}`,
-  containers: `packages/launcher/src/ensemble/ deploy/{.,Dockerfile,README,compose/,helm/} bench/chart/ test/deploy/{chart,compose,guides,image,kubernetes/,platforms}`,
+  containers: `packages/launcher/src/ensemble/ deploy/{.,Dockerfile,README,compose/,helm/} bench/chart/
+    docs/guides/{kubernetes,without-a-hub/kubernetes} test/deploy/support/{api-server,kubelet,pod,sandboxes}
+    test/deploy/{chart,compose,guides,image,kubernetes/,platforms}`,
   docs: `docs/ README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md scripts/reference test/docs/`,
   examples: `examples/ bench/search/ test/examples/ test/install/nestjs-example`,
   install: `package.json package-lock.json LICENSE bin/ scripts/{assemble,bundle,jars,manual,pack} test/install/`,

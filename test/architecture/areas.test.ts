@@ -42,6 +42,8 @@ test.each([
   ['packages/hub/src/health/a.ts', 'test/hub/sick-machines/disk.test.ts'],
   ['package-lock.json', 'test/install/ways.test.ts'],
   ['docs/guides/three-machines.md', 'test/deploy/three-machines.test.ts'],
+  ['docs/guides/kubernetes.md', 'test/deploy/chart-hubs.test.ts'],
+  ['test/deploy/support/api-server.ts', 'test/deploy/chart-changes.test.ts'],
   ['examples/chat/a.ts', 'test/examples/chat.test.ts'],
 ])('areas - a change of %s runs %s', (source, file) => {
   const files = filesOfChange(testFiles, [source])
