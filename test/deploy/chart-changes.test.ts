@@ -136,6 +136,27 @@ test('chart - hubs without a store get none by accident, and keep their backups 
   expect(Object.keys(objects)).not.toContain('PersistentVolumeClaim/shop-backup')
 })
 
+test('chart - a recreated StatefulSet keeps its store and its backup volumes', async () => {
+  const namespace = await server.namespace('recreated')
+  const orphan = 'kubectl delete statefulset shop-hub --cascade=orphan'
+  await namespace.run(`${STORELESS} --set secrets.create=false`)
+  await hasPods(namespace, 3)
+  await namespace.run(`kubectl patch pvc backups-shop-hub-0 --subresource status -p '{"status":{"phase":"Bound"}}'
+    ${orphan}`)
+  await expectRefusals(namespace, { 'store.enabled=true': 'have no store' })
+  await namespace.run(`${UPGRADE} store.enabled=true,store.storageClass=nfs`)
+  const objects = await namespace.objects('statefulsets,pvc')
+  const [{ volumeMounts }] = objects['StatefulSet/shop-hub'].spec.template.spec.containers
+  expect(volumeMounts).toContainEqual({ name: 'backups', mountPath: '/backups' })
+  expect(Object.keys(objects)).not.toContain('PersistentVolumeClaim/shop-backup')
+
+  const withS3 = await server.namespace('recreated-s3')
+  await withS3.run(`${STORELESS} --set secrets.create=false,store.s3.url=s3://bucket/shop`)
+  await hasPods(withS3, 3)
+  await withS3.run(orphan)
+  await expectRefusals(withS3, { 'store.s3.url=': 'Hubs need a store' })
+})
+
 test('chart - a release of 0.9.0 keeps its store and its backups, also without --reuse-values', async () => {
   const namespace = await server.namespace('kept')
   await using folder = temporaryFolder()

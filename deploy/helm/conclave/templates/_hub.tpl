@@ -18,23 +18,27 @@ With --reuse-values, such a release lacks all newer values, including `hub`.
 
 {{/*
 Not empty if each hub has a second volume for backups. Backups fill their volume, so they never share that of the data.
-A StatefulSet cannot change its volumes, so an installed StatefulSet decides.
+A StatefulSet cannot change its volumes, so an installed StatefulSet decides. A recreated StatefulSet keeps these volumes, also with a store.
 */}}
 {{- define "conclave.hasOwnBackups" -}}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (print .Release.Name "-hub") -}}
   {{- if gt (len .spec.volumeClaimTemplates) 1 }}true{{ end -}}
 {{- else -}}
-  {{- if and (not (include "conclave.hubStore" $)) (eq (include "conclave.hubBackups" $) "/backups") (not $.Values.backup.existingClaim) }}true{{ end -}}
+  {{- $isBound := lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (print "backups-" $.Release.Name "-hub-0") | dig "status" "phase" "" | eq "Bound" -}}
+  {{- if and (or $isBound (not (include "conclave.hubStore" $))) (eq (include "conclave.hubBackups" $) "/backups") (not $.Values.backup.existingClaim) }}true{{ end -}}
 {{- end -}}
 {{- end }}
 
 {{/* Refuses to drop a store, and to add a shared volume by accident, as an upgrade without --reuse-values would. */}}
 {{- define "conclave.checkHubStore" -}}
 {{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace (print .Release.Name "-hub") -}}
-{{- $hadStore := dig "spec" "template" "spec" "containers" list $set | toJson | contains "\"--store=" -}}
+{{- /* The pods outlive a StatefulSet that was deleted to change a volume. */ -}}
+{{- $pod := dig "spec" "template" dict $set | default (lookup "v1" "Pod" .Release.Namespace (print .Release.Name "-hub-0")) -}}
+{{- if dig "metadata" "deletionTimestamp" "" $pod }}{{ $pod = dict }}{{ end -}}
+{{- $hadStore := dig "spec" "containers" list $pod | toJson | contains "\"--store=" -}}
 {{- $phase := lookup "v1" "PersistentVolumeClaim" .Release.Namespace (print .Release.Name "-store") | dig "status" "phase" "" -}}
 {{- if include "conclave.hubStore" . -}}
-  {{- if and $set (not $hadStore) .Values.store.enabled (not .Values.store.storageClass) (not .Values.store.existingClaim) -}}
+  {{- if and $pod (not $hadStore) .Values.store.enabled (not .Values.store.storageClass) (not .Values.store.existingClaim) -}}
     {{- fail "These hubs have no store, so pass --reuse-values or --set store.enabled=false. To add a store on a volume, name its class in store.storageClass" -}}
   {{- end -}}
 {{- else if or $hadStore (has $phase (list "Bound" "Lost")) -}}
