@@ -157,6 +157,30 @@ test('chart - a recreated StatefulSet keeps its store and its backup volumes', a
   await expectRefusals(withS3, { 'store.s3.url=': 'Hubs need a store' })
 })
 
+test('chart - hubs without a store warn of a missing class, and name the cure for their unbound claims', async () => {
+  const namespace = await server.namespace('classless')
+  const install = (name: string): string => `${STORELESS} --set secrets.create=false,hub.storageClass=${name}`
+  const warning = (name: string): string => `The pods stay Pending unless the storage class '${name}' exists`
+  const change = () => namespace.run(`${UPGRADE} hub.storageClass=fast`).catch(({ stderr }) => stderr)
+  expect(await namespace.run(install('missing'))).toContain(warning('missing'))
+  await hasPods(namespace, 3)
+  const [, cure] = /install again: (.*)/.exec(await change())!
+  expect(await namespace.run(`helm uninstall shop\n${install('other')}`)).toContain(warning('missing'))
+  // This plays the controller that releases a claim without pods.
+  await namespace.run(
+    `kubectl patch $(kubectl get pvc -o name) -p '{"metadata":{"finalizers":null}}'\n${cure}`,
+  )
+  expect(await namespace.objects('pvc')).toEqual({})
+
+  await hasPods(namespace, 0)
+  expect(await namespace.run(install('other'))).toContain(warning('other'))
+  await hasPods(namespace, 3)
+  await namespace.run(
+    `kubectl patch pvc data-shop-hub-1 --subresource status -p '{"status":{"phase":"Bound"}}'`,
+  )
+  expect(await change()).toContain("See 'Change a volume'")
+})
+
 test('chart - a release of 0.9.0 keeps its store and its backups, also without --reuse-values', async () => {
   const namespace = await server.namespace('kept')
   await using folder = temporaryFolder()

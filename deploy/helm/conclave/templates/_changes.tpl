@@ -27,6 +27,29 @@
 The claim never had a volume, so deleting it loses nothing. Run this, and install again: helm {{ $in }} uninstall {{ .Release.Name }} --ignore-not-found && kubectl {{ $in }} delete pvc {{ join " " $names }}
 {{- end }}
 
+{{/* The same for the claims of a StatefulSet. It is empty unless all pods wait for this volume. Takes (list $ STATEFUL_SET VOLUME). */}}
+{{- define "conclave.unboundPodCure" -}}
+{{- $ := first . -}}
+{{- $set := index . 1 -}}
+{{- $volume := last . -}}
+{{- $names := list -}}
+{{- $isStuck := true -}}
+{{- range $template := $set.spec.volumeClaimTemplates -}}
+  {{- range until (int $set.spec.replicas) -}}
+    {{- $name := printf "%s-%s-%d" $template.metadata.name $set.metadata.name . -}}
+    {{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $name | dig "status" "phase" "" | eq "Pending" -}}
+      {{- $names = append $names $name -}}
+    {{- else if eq $template.metadata.name $volume -}}
+      {{- $isStuck = false -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+{{- $in := print "--namespace " $.Release.Namespace -}}
+{{- if and $isStuck $names -}}
+These claims never had a volume, so deleting them loses nothing. Run this, and install again: helm {{ $in }} uninstall {{ $.Release.Name }} && kubectl {{ $in }} delete pvc {{ join " " $names }}
+{{- end -}}
+{{- end }}
+
 {{/* Refuses the changes that an installed claim cannot follow. Takes (list $ COMPONENT VALUES). */}}
 {{- define "conclave.checkClaim" -}}
 {{- $ := first . -}}
@@ -65,10 +88,12 @@ The claim never had a volume, so deleting it loses nothing. Run this, and instal
 {{- $key := last . -}}
 {{- $own := index $.Values $key -}}
 {{- $class := $own.storageClass | default (index $.Values (index . 1)).storageClass | default "" -}}
-{{- range lookup "apps/v1" "StatefulSet" $.Release.Namespace (print $.Release.Name "-" (index . 1)) | dig "spec" "volumeClaimTemplates" list -}}
+{{- $set := lookup "apps/v1" "StatefulSet" $.Release.Namespace (print $.Release.Name "-" (index . 1)) -}}
+{{- range dig "spec" "volumeClaimTemplates" list $set -}}
   {{- if eq .metadata.name $name -}}
     {{- $advice := "a StatefulSet cannot change its volumes. See 'Change a volume' in docs/guides/kubernetes.md" -}}
     {{- if ne (get .spec "storageClassName") $class -}}
+      {{- with include "conclave.unboundPodCure" (list $ $set $name) }}{{ $advice = print "a StatefulSet cannot change its volumes. " . }}{{ end -}}
       {{- fail (printf "%s.storageClass must stay '%s', because %s" $key (get .spec "storageClassName") $advice) -}}
     {{- end -}}
     {{- if ne (include "conclave.bytes" $own.size) (include "conclave.bytes" .spec.resources.requests.storage) -}}
