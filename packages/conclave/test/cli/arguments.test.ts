@@ -223,6 +223,7 @@ const FREE: readonly string[] = [
   '--key-field',
   '--labels',
   '--local-copy',
+  '--machine',
   '--order-key-field',
   '--tag',
   '--zone',
