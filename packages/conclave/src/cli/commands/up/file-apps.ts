@@ -19,10 +19,7 @@ import {
   publicPortOf,
   type FileChanges,
 } from '../../ecosystem/file-changes.ts'
-import { startProblem } from '../../input/start-folder.ts'
-import { say, sayAt } from '../../terminal/output.ts'
-import { AppRun } from './app-run.ts'
-import type { UpContext } from './up-program.ts'
+import type { AppRun } from './app-run.ts'
 
 export interface FileParts {
   readonly source: EcosystemOptions
@@ -30,7 +27,17 @@ export interface FileParts {
   readonly presence: LocalPresence
   /** The warnings that `up` has printed. */
   readonly warnings: readonly string[]
+  /** See `RecipeSource.problem`. It concerns only the apps that `up` starts. */
+  readonly startProblem: string | undefined
+  /** Creates the agent of an app, without starting it. Rejects with `UsageError`. */
+  readonly createRun: (app: PlannedApp, recipes: RecipeSource) => Promise<AppRun>
+  readonly onEvent: (event: FileEvent) => void
 }
+
+/** What the agent's log should say. */
+export type FileEvent =
+  | { readonly type: 'appEnded'; readonly name: string; readonly message: string }
+  | { readonly type: 'failure'; readonly message: string }
 
 type ReadOptions = Parameters<RecipeSource['read']>[0]
 
@@ -42,7 +49,6 @@ export class FileApps implements AsyncDisposable {
   staged: Variables | undefined
   /** Called after an app has started or ended. */
   onChange: () => void = () => {}
-  readonly #context: UpContext
   readonly #runs = new Map<string, AppRun>()
   /** The apps that a caller on another host has applied with `--prune`. The removed apps end once no other app is missing here. */
   readonly #applied = new Set<string>()
@@ -50,9 +56,8 @@ export class FileApps implements AsyncDisposable {
   #turn: Promise<unknown> = Promise.resolve()
   #isClosed = false
 
-  constructor(parts: FileParts, context: UpContext) {
+  constructor(parts: FileParts) {
     this.parts = parts
-    this.#context = context
   }
 
   get runs(): readonly AppRun[] {
@@ -145,9 +150,9 @@ export class FileApps implements AsyncDisposable {
   }
 
   async #create(app: PlannedApp): Promise<AppRun> {
-    const { source, connect, presence } = this.parts
+    const { source, createRun } = this.parts
     try {
-      return await AppRun.create(app, { connect, recipes: this.#recipesOf(app), presence }, this.#context)
+      return await createRun(app, this.#recipesOf(app))
     } catch (error) {
       if (codeOf(error) !== 'USAGE') throw error
       throw new UsageError(`${source.file}, app ${app.name}: ${messageOf(error)}`, error)
@@ -181,7 +186,8 @@ export class FileApps implements AsyncDisposable {
     for (const { app } of runs) this.#runs.delete(app.name)
     this.#publish()
     const news = runs.map(({ app }) => `${app.name} has left the file, and has ended`)
-    news.forEach(say)
+    for (const [index, { app }] of runs.entries())
+      this.parts.onEvent({ type: 'appEnded', name: app.name, message: news[index]! })
     return { news, warnings: [], failures: [], output: '' }
   }
 
@@ -198,7 +204,7 @@ export class FileApps implements AsyncDisposable {
     return {
       first,
       // An app that a restart adds has passed the check of the file.
-      problem: this.#runs.size === 0 ? startProblem() : undefined,
+      problem: this.#runs.size === 0 ? this.parts.startProblem : undefined,
       onRestart: order => {
         const own = (restart = { order, staged: this.staged })
         return isCommitted => {
@@ -276,7 +282,9 @@ export class FileApps implements AsyncDisposable {
     this.#applied.add(name)
     if (![...kept, ...replaced].every(app => this.#applied.has(app.name))) return
     this.#applied.clear()
-    this.end(removed).catch((error: unknown) => sayAt('error', messageOf(error)))
+    this.end(removed).catch((error: unknown) =>
+      this.parts.onEvent({ type: 'failure', message: messageOf(error) }),
+    )
   }
 }
 

@@ -10,8 +10,10 @@ import { areSameServers, serversNameOf } from '../../agents/servers-name.ts'
 import { explainConnecting } from '../../connecting/explain-connecting.ts'
 import type { Ecosystem, EcosystemOptions } from '../../ecosystem/ecosystem.ts'
 import { connectionOf } from '../../input/connection-options.ts'
+import { startProblem } from '../../input/start-folder.ts'
 import { aborted } from '../../interrupt.ts'
-import { sayAt, warn } from '../../terminal/output.ts'
+import { say, sayAt, warn } from '../../terminal/output.ts'
+import { AppRun } from './app-run.ts'
 import { FileApps, foldersOf } from './file-apps.ts'
 import { fileServiceOf } from './file-service.ts'
 import { Observer } from './observer.ts'
@@ -49,7 +51,15 @@ export async function upFile(
     isExclusive: true,
   })
   if (caller === undefined) warnOfUnusedTimestamps(ecosystem)
-  await using fileApps = new FileApps({ source, connect, presence, warnings: ecosystem.warnings }, context)
+  await using fileApps = new FileApps({
+    source,
+    connect,
+    presence,
+    warnings: ecosystem.warnings,
+    startProblem: startProblem(),
+    createRun: (app, recipes) => AppRun.create(app, { connect, recipes, presence }, context),
+    onEvent: ({ type, message }) => (type === 'failure' ? sayAt('error', message) : say(message)),
+  })
   const runs = await fileApps.add(apps)
   const starts = runs.map(run => run.start())
   const outcomes = Promise.all(runs.map(run => run.judge()))
