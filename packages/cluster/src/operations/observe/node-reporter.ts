@@ -12,6 +12,10 @@ const REPORT_MS = 1_000
  */
 const SPARSE_MS = { busy: 5_000, idle: 15_000 }
 const SHARED_MEASUREMENT_MS = 100
+/** The shortest period that a CPU figure covers. Back-to-back reports would otherwise show no usage. */
+const MIN_CPU_PERIOD_MS = REPORT_MS / 2
+/** How often a busy node without observers measures, so that its next report leaves out earlier idle time. */
+const UNOBSERVED_INTERVAL_MS = 5_000
 
 /** The report fields that the node supplies to the reporter. */
 export type NodeState = Pick<
@@ -53,7 +57,10 @@ export class NodeReporter {
   #failedTasks = 0
   /** A ring of the last attempts. */
   #recent: EndedTask[] = []
-  #measured: Measurement
+  /** The start of the period that the CPU figures cover. */
+  #baseline: Measurement
+  /** Becomes the baseline once it is `MIN_CPU_PERIOD_MS` old. */
+  #nextBaseline: Measurement
   #timer: Timer | undefined
   /** The last sparse report. */
   #sparse: { readonly state: string; ageMs: number; readonly nextReportMs: number } | undefined
@@ -62,15 +69,18 @@ export class NodeReporter {
     this.#clock = clock
     this.#state = state
     this.#startedAtMs = clock.nowMs()
-    this.#measured = measure(clock)
+    this.#baseline = this.#nextBaseline = measure(clock)
   }
 
   /** Counts attempts that have ended. */
   count(thread: number, outcomes: readonly Pick<AttemptResult, 'end' | 'runMs'>[]): void {
     this.#endedTasks += outcomes.length
     for (const { end } of outcomes) if (hasFailed(end)) this.#failedTasks++
-    if (this.#observers.size === 0) return
     const endedAtMs = this.#clock.nowMs()
+    if (this.#observers.size === 0) {
+      if (endedAtMs - this.#nextBaseline.atMs >= UNOBSERVED_INTERVAL_MS) this.#measure()
+      return
+    }
     for (const { end, runMs } of outcomes.slice(-MAX_RECENT_TASKS)) {
       this.#recent.push({ thread, endedAtMs, runMs, hasFailed: hasFailed(end) })
     }
@@ -137,13 +147,21 @@ export class NodeReporter {
     )
   }
 
+  /** Takes a measurement, and advances the baseline. */
+  #measure(): Measurement {
+    const now = measure(this.#clock)
+    if (now.atMs - this.#nextBaseline.atMs >= MIN_CPU_PERIOD_MS) {
+      this.#baseline = this.#nextBaseline
+      this.#nextBaseline = now
+    }
+    return now
+  }
+
   #report(): NodeReport {
     const nowMs = this.#clock.nowMs()
-    const last = this.#measured
-    const now = measure(this.#clock)
-    // Back-to-back reports would divide by a near-zero interval.
+    const now = this.#measure()
+    const last = this.#baseline
     const passedMs = now.atMs - last.atMs
-    if (passedMs >= REPORT_MS / 2) this.#measured = now
     const recentTasks = this.#recent.slice(-MAX_RECENT_TASKS).map(({ endedAtMs, ...task }) => ({
       ...task,
       endedAgoMs: nowMs - endedAtMs,

@@ -1,5 +1,5 @@
-import { nodePlatform, silentLogger } from '@conclave/core'
-import { expect, test } from 'vitest'
+import { nodePlatform, silentLogger, type Clock } from '@conclave/core'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import {
   ClusterObserver,
   type ClusterObserverEvents,
@@ -52,6 +52,45 @@ test('reports - every observer gets each finished task once', async () => {
   const timers = clock.timers
   await clock.advance(5_000)
   expect([reports.length, clock.timers]).toEqual([5, timers])
+})
+
+/** Makes the process idle until `fromMs` on this clock, and then busy on half a core. */
+function useHalfACore(clock: Clock, fromMs: number): void {
+  const usage = vi
+    .spyOn(process, 'cpuUsage')
+    .mockImplementation(() => ({ user: 500 * Math.max(0, clock.nowMs() - fromMs), system: 0 }))
+  onTestFinished(() => usage.mockRestore())
+}
+
+function firstCpuOf(reporter: NodeReporter): number | undefined {
+  let first: number | undefined
+  reporter.observe(({ cpu }) => (first ??= cpu))()
+  return first
+}
+
+test.for([0, 50, 200, 700])(
+  'reports - an observer that arrives %i ms after a report sees the CPU usage',
+  async delayMs => {
+    await using coordination = await SimulatedCoordination.start()
+    const { clock } = coordination.simulated
+    useHalfACore(clock, clock.nowMs())
+    const reporter = new NodeReporter(clock, () => state)
+    const leave = reporter.observe(() => {})
+    await clock.advance(3_000 + delayMs)
+    expect(firstCpuOf(reporter)).toBeCloseTo(0.5)
+    leave()
+  },
+)
+
+test('reports - the first CPU figure of a busy node leaves out an earlier idle period', async () => {
+  await using coordination = await SimulatedCoordination.start()
+  const { clock } = coordination.simulated
+  useHalfACore(clock, clock.nowMs() + 600_000)
+  const reporter = new NodeReporter(clock, () => state)
+  await clock.advance(600_000)
+  reporter.count(0, [{ ...outcome, end: 'succeeded' }])
+  await clock.advance(2_000)
+  expect(firstCpuOf(reporter)).toBeCloseTo(0.5)
 })
 
 test('observer - reports nodes and jobs from the servers, and creates nothing', async () => {
