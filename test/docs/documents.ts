@@ -38,7 +38,6 @@ export const WITH_COMMANDS = [
   'docs/recipes/lock.md',
   'docs/recipes/schedule.md',
   'docs/recipes/shared-state.md',
-  'docs/recipes/synchronization.md',
   'docs/recipes/topics.md',
   'docs/reference/rules/recovery.md',
 ]
