@@ -9,7 +9,7 @@ import { connectCluster, EmbeddedEngine, startGateway, ZooKeeper } from 'conclav
 import type { Browser, Page } from 'playwright-core'
 import { afterEach, beforeAll, beforeEach, expect, test } from 'vitest'
 import { openDashboard, program, stopPolls, type OpenDashboard } from './open-dashboard.ts'
-import { brokenRules, README_PICTURES } from './page-checks.ts'
+import { brokenRules, README_PICTURES, showsStopwatch } from './page-checks.ts'
 import { causeDeadlock, registerInstances, runJob, storeLimits } from './scenes.ts'
 
 /** The picture of the overview has more nodes, and a job. */
@@ -58,11 +58,15 @@ test(
     }
     const [leader] = (await headline.textContent())!.split(' ')
     await page.getByRole('button', { name: 'Kill the leader' }).click()
+    await page.getByText('without a leader').waitFor()
     await page.getByRole('listitem').getByText(`${leader} has died`).waitFor()
     await page.getByRole('listitem').getByText('takes over').waitFor()
     await page.getByText(`replaces ${leader}`).waitFor()
     await headline.getByText(`leads ${NODES - 1} workers on 1 host`).waitFor()
     expect(await headline.textContent()).not.toContain(leader)
+    await page.reload()
+    await page.getByText(`replaces ${leader}`).waitFor()
+    expect(await showsStopwatch(page)).toBe(false)
     if (PICTURE === undefined) return
     await page.getByText(/is 3\d % done/).waitFor()
     await page.screenshot({ path: PICTURE })

@@ -105,6 +105,7 @@ test(
     await page
       .locator('.timeline title', { hasText: `${processName()}, failover: ` })
       .waitFor({ state: 'attached' })
+    await page.getByRole('heading', { name: 'Queue workers' }).click()
     expect(await page.locator('.numbers').textContent()).toMatch(/Last failover\s*\d/)
     await page.getByText(`${FOREIGN} no longer leads billing`).waitFor()
     await takePicture(page, 'elections')

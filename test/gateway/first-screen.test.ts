@@ -281,7 +281,7 @@ test(
         `Replicas ready: 3 of 3. shop.${place} on ${HOST} leads shop, and took over from shop.${old.place} on ${HOST} in`,
       )
       .waitFor()
-    await head.getByText('leads the queues, with 3 workers').waitFor()
+    await page.locator('summary').getByText('leads the queues, with 3 workers').waitFor()
     await page.getByText(`Last failure: shop.${old.place} on ${HOST} failed`).waitFor()
     const identifiers = [old, ...copies].flatMap(({ name, pid }) => [name, `${HOST}:${pid}`])
     const text = await page.locator('main').textContent()
@@ -292,6 +292,10 @@ test(
         clip: { x: 0, y: 0, ...LAPTOP },
       })
     await expectGoodLooks(page, 'service-failover')
+    await page.getByRole('heading', { name: 'Queue workers' }).click()
+    await page.locator('.picture').waitFor()
+    const unfolded = await page.locator('main').textContent()
+    expect(identifiers.filter(each => unfolded!.includes(each))).toEqual([])
 
     const drained = copies[0]!
     await scene.cluster.drain(drained.name)

@@ -36,3 +36,9 @@ export async function brokenRules(page: Page): Promise<string[]> {
     return violations.map(({ id }) => id)
   })
 }
+
+/** Whether the page shows the time without a leader. The stopwatch starts in an effect, and draws in the following frame. */
+export async function showsStopwatch(page: Page): Promise<boolean> {
+  for (let frame = 0; frame < 5; frame++) await page.evaluate('new Promise(requestAnimationFrame)')
+  return page.getByText('without a leader').isVisible()
+}

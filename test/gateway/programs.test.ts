@@ -80,7 +80,8 @@ test(
     const page = await browser.newPage()
     await page.goto(await eventually(() => /The dashboard is at (\S+)/.exec(up.stderr)?.[1]))
     const picture = page.getByRole('region', { name: 'Program web' })
-    await picture.getByText('0 leads').waitFor()
+    const leader = picture.getByRole('row', { name: /^web\.0 on \S+ up leads web/ })
+    await leader.waitFor()
     for (const name of ['Fewest replicas', 'Most replicas']) await picture.getByLabel(name).fill('2')
     await picture.getByRole('button', { name: 'Scale' }).click()
     const old = await untilUp(2)
@@ -88,7 +89,7 @@ test(
     await page.getByRole('button', { name: 'Restart the program' }).click()
     const copies = await untilUp(2, old)
     await picture.getByText(/2 of 2 ready, 2 restarts, .* CPU/).waitFor()
-    await picture.getByText('0 leads').waitFor()
+    await leader.waitFor()
     expect(await page.locator('.troubles p, .mark-dead').count()).toBe(0)
 
     await picture.getByRole('button', { name: 'Stop' }).click()
@@ -130,12 +131,8 @@ test(
 
     writeFileSync(broken, '')
     await page.getByRole('heading', { name: 'web is failing' }).waitFor()
-    for (const place of [0, 1]) await web.getByText(`${place} unready`).waitFor()
-    await web.getByText(/web.1 on .* is unready: .*check/).waitFor()
-    await page
-      .getByRole('cell', { name: /^unready: .*check/ })
-      .first()
-      .waitFor()
+    for (const place of [0, 1])
+      await web.getByRole('row', { name: new RegExp(`^web.${place} on \\S+ unready: .*check`) }).waitFor()
     await takePicture(page, 'programs-unready')
     expect(await brokenRules(page)).toEqual([])
     for (const [command, code, text] of [

@@ -26,7 +26,7 @@ test(
       (await copies()).some(({ place, state }) => place === 1 && state === 'starting'),
     )
     await picture.getByText('The restart has replaced 1 of 2 replicas.').waitFor()
-    await picture.getByText(/0 up, v1 \(restart \w{8}\)/).waitFor()
+    await picture.getByRole('row', { name: /^web\.0 on \S+ up v1 \(restart \w{8}\)/ }).waitFor()
     for (const [words, text] of [
       [
         'status',

@@ -10,8 +10,13 @@ export function offers({ unavailableControls = [] }: ClusterView, action: string
   return !unavailableControls.some(each => each === action)
 }
 
+interface ControlsProps {
+  readonly view: ClusterView
+  readonly target: 'service' | 'nodes'
+}
+
 /** Buttons that break the cluster on purpose. Only a gateway beside an agent offers them. */
-export function Controls({ view }: { readonly view: ClusterView }): JSX.Element | null {
+export function Controls({ view, target }: ControlsProps): JSX.Element | null {
   const { isBusy, failure, act } = useAction()
   const { ask, dialog } = useConfirmation()
   if (!view.hasControls) return null
@@ -35,15 +40,21 @@ export function Controls({ view }: { readonly view: ClusterView }): JSX.Element 
       {name}
     </button>
   )
-  return (
-    <div class="btns" role="group" aria-label="Break the cluster on purpose">
+  const group = (label: string, buttons: JSX.Element): JSX.Element => (
+    <div class="btns" role="group" aria-label={label}>
       <span class={failure === undefined ? 'note invitation' : 'note'}>{failure ?? 'Try to break it:'}</span>
-      {serviceLeader !== undefined &&
-        button(
-          `Kill the leader of ${electionName(serviceLeader.leads![0]!)}`,
-          { id: serviceLeader.name },
-          'Kill',
-        )}
+      {buttons}
+      {dialog}
+    </div>
+  )
+  if (target === 'service') {
+    if (serviceLeader === undefined) return dialog
+    const name = `Kill the leader of ${electionName(serviceLeader.leads![0]!)}`
+    return group('Break the service on purpose', button(name, { id: serviceLeader.name }, 'Kill'))
+  }
+  return group(
+    'Break the cluster on purpose',
+    <>
       {/* A hub leads, and no agent runs it. */}
       {view.hubs === undefined
         ? button(hasElections ? 'Kill the queue leader' : 'Kill the leader', leader, 'Kill')
@@ -53,7 +64,6 @@ export function Controls({ view }: { readonly view: ClusterView }): JSX.Element 
       <button class="btn" disabled={isBusy} onClick={() => act('POST', '/nodes')}>
         Add a node
       </button>
-      {dialog}
-    </div>
+    </>,
   )
 }

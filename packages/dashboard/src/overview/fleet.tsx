@@ -8,19 +8,18 @@ import { namesOf, useNames } from '../live/names.ts'
 import { url } from '../live/url.ts'
 import { useAction } from '../live/use-action.ts'
 import { useRead } from '../live/use-read.ts'
-import { Copies } from './copies.tsx'
 import { RotateSecret } from './rotate-secret.tsx'
 import { beforeDrainingHost } from './stop-questions.ts'
 import { Target } from './target.tsx'
 
-interface FleetSectionProps {
-  readonly view: ClusterView
-  /** Shown instead, unless an agent runs a service. */
-  readonly withoutService?: JSX.Element
+export interface FleetReading {
+  readonly fleet: FleetState | undefined
+  readonly partitions: readonly Partition[]
+  /** Reads both again. */
+  readonly onWritten: () => void
 }
 
-/** How many nodes the agents keep alive, on which hosts, and who owns the partitions. */
-export function Fleet({ view, withoutService }: FleetSectionProps): JSX.Element | null {
+export function useFleet(view: ClusterView): FleetReading {
   const [revision, setRevision] = useState(0)
   // Read again after each change of a replica, so that the tables never contradict the headline.
   const replicas = view.programs?.flatMap(({ copies }) =>
@@ -32,14 +31,21 @@ export function Fleet({ view, withoutService }: FleetSectionProps): JSX.Element 
   }
   const { result: fleet } = useRead<FleetState>('/fleet', live)
   const { result: partitions = [] } = useRead<readonly Partition[]>('/partitions', live)
-  const hasService = fleet?.agents.some(({ runsService }) => runsService) === true
-  if (withoutService !== undefined && !hasService) return withoutService
+  return { fleet, partitions, onWritten: () => setRevision(last => last + 1) }
+}
+
+/** How many nodes the agents keep alive, on which hosts, and who owns the partitions. */
+export function Fleet({
+  view,
+  fleet,
+  partitions,
+  onWritten,
+}: FleetReading & { readonly view: ClusterView }): JSX.Element | null {
   if (fleet === undefined) return null
   const { agents, drained } = fleet
-  const onWritten = (): void => setRevision(last => last + 1)
+  const hasService = agents.some(({ runsService }) => runsService)
   return (
     <div class="below">
-      {hasService && <Copies fleet={fleet} view={view} onWritten={onWritten} />}
       <section aria-labelledby="h-agents">
         <div class="section-head">
           <h2 id="h-agents">Agents</h2>

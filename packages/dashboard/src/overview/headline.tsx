@@ -83,7 +83,7 @@ function describe(view: ClusterView, figures: Figures | undefined): Sentences {
 }
 
 /** Describes the cluster's own leader. A leader that serves queues is one of the workers, as in `status`. */
-function leaderOf(view: ClusterView, duty: string = ''): string | undefined {
+export function leaderOf(view: ClusterView, duty: string = ''): string | undefined {
   const { nodes } = view
   const leader = inOffice(nodes)
   if (leader === undefined) return undefined
@@ -105,10 +105,8 @@ function leaderOf(view: ClusterView, duty: string = ''): string | undefined {
 function workOf(view: ClusterView, figures: Figures | undefined): string {
   const hasQueues = (figures?.queues?.count ?? 0) > 0
   if (view.nodes.length === 0) return hasQueues ? 'No worker runs, so tasks wait.' : ''
-  const leader = leaderOf(view, 'the queues')
-  if (leader === undefined) return 'The queues wait for a leader.'
-  if (!hasQueues && view.jobs.length === 0 && view.nodes.length === 1) return ''
-  return `${leader}. ${hasQueues ? queuesOf(view, figures) : ''}`
+  if (inOffice(view.nodes) === undefined) return 'The queues wait for a leader.'
+  return hasQueues ? (queuesOf(view, figures) ?? '') : ''
 }
 
 /** Events that are no trouble: nodes that leave, and a failover of the last minute. */

@@ -1,12 +1,16 @@
-import type { BakeResult, ClusterView } from '@conclave/gateway'
-import type { JSX } from 'preact'
+import type { BakeResult, ClusterView, ServiceShards } from '@conclave/gateway'
+import type { ComponentChildren, JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { Failure } from '../frame/failure.tsx'
 import { binaryBytes, count, number, timeOfDay } from '../frame/format.ts'
 import { useConfirmation } from '../frame/use-confirmation.tsx'
-import { electionName, useNames } from '../live/names.ts'
+import { useMayReadData } from '../live/access.ts'
 import { url } from '../live/url.ts'
 import { useAction } from '../live/use-action.ts'
+import { useRead } from '../live/use-read.ts'
+import type { FleetReading } from './fleet.tsx'
+import { ReplicaTable } from './replica-table.tsx'
+import { replicasOf } from './replicas.ts'
 import { RestartDialog } from './restart-dialog.tsx'
 import { beforeRestarting, beforeStopping } from './stop-questions.ts'
 import { Target } from './target.tsx'
@@ -23,23 +27,44 @@ export function programName({ name }: Program): string {
   return name ?? 'unnamed'
 }
 
-/** Draws each program's copies on their hosts. */
-export function Programs({ view }: { readonly view: ClusterView }): JSX.Element | null {
+/** Lists each program with its replicas, its traffic and its actions. */
+export function Programs({
+  view,
+  fleet,
+  onWritten,
+}: FleetReading & { readonly view: ClusterView }): JSX.Element | null {
   const programs = ownPrograms(view)
+  const needsShards = useMayReadData() && programs.length > 0
+  const { result } = useRead<{ readonly services: readonly ServiceShards[] }>(
+    needsShards ? '/shards' : undefined,
+    { everyMs: 5_000 },
+  )
   if (programs.length === 0) return null
   return (
     <div class="programs">
       {programs.map(program => (
-        <ProgramPicture key={program.name ?? ''} {...program} />
+        <ProgramSection key={program.name ?? ''} program={program}>
+          <ReplicaTable
+            replicas={replicasOf(program.copies, { view, fleet, shards: result?.services })}
+            view={view}
+            showsReleases={(program.releases?.length ?? 0) > 1 || program.rollout !== undefined}
+            onWritten={onWritten}
+          />
+        </ProgramSection>
       ))}
     </div>
   )
 }
 
-function ProgramPicture(program: Program): JSX.Element {
-  const { name, target, ready, desired, restarts, memoryBytes, cpu = 0, copies } = program
+function ProgramSection({
+  program,
+  children,
+}: {
+  readonly program: Program
+  readonly children: ComponentChildren
+}): JSX.Element {
+  const { name, target, ready, desired, restarts, memoryBytes, cpu = 0 } = program
   const lastFailure = program.namedFailure ?? program.lastFailure
-  const names = useNames()
   const { rollout, bake, traffic, releases = [], isStopped = false } = program
   const { isBusy, failure, act } = useAction()
   const toggle = useAction()
@@ -65,30 +90,7 @@ function ProgramPicture(program: Program): JSX.Element {
           {memoryBytes !== undefined && `, ${binaryBytes(memoryBytes)}, ${Math.round(100 * cpu)} % CPU`}
         </span>
       </div>
-      <div class="program-hosts">
-        {[...Map.groupBy(copies, ({ host }) => host)].map(([host, own]) => (
-          <div key={host}>
-            <b>{host}</b>
-            <ul>
-              {own.map((copy, index) => (
-                <li
-                  key={index}
-                  data-state={labelsOf(copy)[0]}
-                  title={[copy.name, copy.release].filter(Boolean).join(', ')}
-                >
-                  <span aria-hidden="true">{copy.place}</span>
-                  <b>{names.short(copy.name)}</b> {labelsOf(copy).join(', ')}
-                  {copy.leads !== undefined && ` ${copy.leads.map(electionName).join(', ')}`}
-                  {(releases.length > 1 || rollout !== undefined) &&
-                    copy.release !== undefined &&
-                    `, ${copy.release}`}
-                </li>
-              ))}
-            </ul>
-          </div>
-        ))}
-        {copies.length === 0 && <div class="note">No replica runs.</div>}
-      </div>
+      {children}
       {rollout !== undefined ? (
         <p class="note">
           The restart has {rollout.phase === 'rollingBack' ? 'rolled back' : 'replaced'}{' '}
@@ -111,15 +113,6 @@ function ProgramPicture(program: Program): JSX.Element {
             </p>
           ))}
         </div>
-      )}
-      {program.notReady?.map(
-        ({ host, place, condition, problem }, index) =>
-          condition === 'unready' && (
-            <p key={index} class="note">
-              {names.full(copies.find(copy => copy.host === host && copy.place === place)?.name ?? host)} is
-              unready: {problem}
-            </p>
-          ),
       )}
       {program.waiting !== undefined && (
         <p class="note">Waiting for the restart delay: {count(program.waiting, 'replica')}</p>
@@ -164,10 +157,4 @@ function ProgramPicture(program: Program): JSX.Element {
       )}
     </section>
   )
-}
-
-/** The first label chooses the colour, so an unready leader does not look healthy. */
-function labelsOf({ state, condition = state, isLeading }: Program['copies'][number]): readonly string[] {
-  if (!isLeading) return [condition]
-  return condition === 'unready' || condition === 'trial' ? [condition, 'leads'] : ['leads']
 }

@@ -8,8 +8,8 @@ const COUNT_MS = 1_600
 const STAY_MS = 2_400
 
 /**
- * Shows the measured time without a leader in slow motion, after each failover that the page has seen. Returns `undefined` the
- * rest of the time.
+ * Shows the measured time without a leader in slow motion, after each failover. Returns `undefined` the rest of the time.
+ * It skips a failover from before the first render, because that outage is over.
  */
 export function useStopwatch(failover: Failover | null): number | undefined {
   const tookMs = failover?.steps.find(({ kind }) => kind === 'tookOver')?.afterMs

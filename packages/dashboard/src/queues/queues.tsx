@@ -44,7 +44,7 @@ export function Queues({ view, selected }: QueuesProps): JSX.Element {
               <Failure reason={failure} />
             </div>
           </div>
-          <WorkersByNode view={view} />
+          <WorkersByNode nodes={view.nodes} />
         </>
       ) : (
         <>

@@ -14,32 +14,38 @@ const MAX_QUEUES_IN_ROW = 12
 const isListed = ({ state, absence }: Node): boolean => state !== 'dead' || absence !== undefined
 
 /** The nodes that have slots for certain queues, such as the processes that call `queue.work`. */
-export function WorkersByNode({ view }: { readonly view: ClusterView }): JSX.Element | null {
-  const nodes = view.nodes.filter(node => isListed(node) && (node.queues ?? []).length > 0)
-  if (nodes.length === 0) return null
+export function WorkersByNode({ nodes }: { readonly nodes: readonly Node[] }): JSX.Element | null {
+  const workers = nodes.filter(node => isListed(node) && (node.queues ?? []).length > 0)
+  if (workers.length === 0) return null
   return (
     <Table head={<th>Queues</th>}>
-      {nodes.map(node => (
+      {workers.map(node => (
         <Row key={node.id} node={node}>
           <td class="text">
-            <ul class="served">
-              {node.queues!.slice(0, MAX_QUEUES_IN_ROW).map(served => (
-                <li key={served.queue}>
-                  <a class="link" href={addressOf('queues', served.queue)}>
-                    {served.queue}
-                  </a>{' '}
-                  <span class="note">{count(served.slots, 'slot')}</span>{' '}
-                  <State node={node} served={served} />
-                </li>
-              ))}
-              {node.queues!.length > MAX_QUEUES_IN_ROW && (
-                <li class="note">and {number(node.queues!.length - MAX_QUEUES_IN_ROW)} more</li>
-              )}
-            </ul>
+            <ServedQueues node={node} />
           </td>
         </Row>
       ))}
     </Table>
+  )
+}
+
+export function ServedQueues({ node }: { readonly node: Node }): JSX.Element {
+  const { queues = [] } = node
+  return (
+    <ul class="served">
+      {queues.slice(0, MAX_QUEUES_IN_ROW).map(served => (
+        <li key={served.queue}>
+          <a class="link" href={addressOf('queues', served.queue)}>
+            {served.queue}
+          </a>{' '}
+          <span class="note">{count(served.slots, 'slot')}</span> <State node={node} served={served} />
+        </li>
+      ))}
+      {queues.length > MAX_QUEUES_IN_ROW && (
+        <li class="note">and {number(queues.length - MAX_QUEUES_IN_ROW)} more</li>
+      )}
+    </ul>
   )
 }
 
