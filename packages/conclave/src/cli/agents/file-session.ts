@@ -33,6 +33,8 @@ export interface FilePlan {
   readonly apps: readonly { readonly name: string; readonly instances: number; readonly isKept: boolean }[]
   /** The apps that have left the file. */
   readonly removed: readonly string[]
+  /** Whether the agent has `rollBack`. 0.9.0 agents lack it. */
+  readonly canRollBack?: true
   readonly warnings: readonly string[]
 }
 
@@ -50,6 +52,8 @@ export interface FileService {
   start(): Promise<Outcome>
   /** Waits for added replicas, and prunes. */
   finish(): Promise<Outcome>
+  /** Restores the apps that have ended early, and says what runs again. A connection that ends before `finish` does the same. */
+  rollBack(): Promise<Outcome>
 }
 
 interface Call {

@@ -43,10 +43,18 @@ const NAMES_IN_FILE: Readonly<Record<string, string>> = {
 export function changesOf(running: readonly PlannedApp[], next: readonly PlannedApp[]): FileChanges {
   const runningAs = ({ name }: PlannedApp): PlannedApp | undefined => running.find(app => app.name === name)
   const known = next.filter(runningAs)
+  const kept: PlannedApp[] = []
+  // Restarts follow the file's order, so an app can leave its port only to an app that restarts later.
+  for (const app of known.toReversed()) {
+    const old = runningAs(app)!
+    const isInTheWay =
+      !sharePort(old, app) && next.some(other => sharePort(old, other) && !kept.includes(other))
+    if (!isInTheWay && !needsNewAgent(old, app)) kept.unshift(app)
+  }
   return {
     added: next.filter(app => !runningAs(app)),
-    kept: known.filter(app => !needsNewAgent(runningAs(app)!, app)),
-    replaced: known.filter(app => needsNewAgent(runningAs(app)!, app)),
+    kept,
+    replaced: known.filter(app => !kept.includes(app)),
     removed: running.filter(({ name }) => !next.some(app => app.name === name)),
   }
 }
@@ -87,6 +95,10 @@ export function describeSkippedEdits(
 export function publicPortOf({ settings, recipe }: PlannedApp): number | undefined {
   const own = recipe.conventions.port === 'own' ? Number(recipe.variables['PORT']) : undefined
   return settings.listen?.port ?? (own || undefined)
+}
+
+export function sharePort(a: PlannedApp, b: PlannedApp): boolean {
+  return publicPortOf(a) !== undefined && publicPortOf(a) === publicPortOf(b)
 }
 
 function isFixed(name: string): boolean {

@@ -128,14 +128,22 @@ async function apply<Values extends FileValues>(
         command,
       )
     }
+    for (const session of sessions) tell(await session.call('finish'))
   } catch (error) {
     if (pending.length > 0)
       say(`Not restarted: ${pending.map(({ name }) => name ?? '(unnamed)').join(', ')}.`)
+    await Promise.all(sessions.filter((_, index) => plans[index]!.canRollBack).map(rollBack))
     throw error
   }
-  for (const session of sessions) tell(await session.call('finish'))
   if (scope.reach === 'all hosts') describeUnreached(scope, plans).forEach(warn)
   if (prunes) describeLeftTargets(scope, plans).forEach(warn)
+}
+
+/** Only warns, because the command fails with its first error. An agent whose session is lost rolls back by itself. */
+async function rollBack(session: FileSession): Promise<void> {
+  const outcome = await session.call('rollBack').catch(() => undefined)
+  if (outcome !== undefined)
+    tell({ ...outcome, warnings: [...outcome.warnings, ...outcome.failures], failures: [] })
 }
 
 /** Another host applies its file only for the apps of this host's file. Its other programs may or may not belong to that file. */
@@ -172,7 +180,7 @@ function checkBake({ entries }: Scope, plans: readonly FilePlan[]): void {
   const replaced = started.find(({ name }) => entries.some(({ programs }) => programs.includes(name)))
   if (replaced !== undefined)
     throw new UsageError(
-      `--bake cannot judge ${replaced.name}, because its stable port changes; apply that edit without --bake first`,
+      `--bake cannot judge ${replaced.name}, because its port changes; apply that edit without --bake first`,
     )
   for (const { name } of started) warn(`${name} is a new app, so it starts without a bake`)
 }

@@ -1,14 +1,23 @@
-// The apps of an ecosystem file in a running `up`, and how they follow an edit of the file. An ordinary restart carries the
-// change of each app, so it has the usual trial, commit and rollback. A caller on this host supplies its variables through
+// The apps of an ecosystem file in a running `up`, and the shell of `apply-machine.ts`. An ordinary restart carries the change
+// of each app, so it has the usual trial, commit and rollback. A caller on this host supplies its variables through
 // `file-service.ts`. Other hosts learn from the restart's request that they should apply their own file.
 
 import { basename, dirname } from 'node:path'
 import type { ApplyOrder, Recipe, RecipeSource } from '@conclave/cluster'
-import { codeOf, forShell, messageOf, UsageError } from '@conclave/core'
+import { codeOf, deferred, forShell, messageOf, UsageError, type Deferred } from '@conclave/core'
 import { CONNECT_VARIABLE } from '../../../api/settings.ts'
-import type { Outcome } from '../../agents/file-session.ts'
 import type { LocalPresence } from '../../agents/local-presence.ts'
 import { areSameServers, serversNameOf } from '../../agents/servers-name.ts'
+import type {
+  ApplyCall,
+  ApplyEffect,
+  ApplyEvent,
+  Edit,
+  Refusal,
+  Report,
+  Verdict,
+} from '../../ecosystem/apply-events.ts'
+import { ApplyMachine } from '../../ecosystem/apply-machine.ts'
 import type { Variables } from '../../ecosystem/caller-variables.ts'
 import { readEcosystem, type Ecosystem, type EcosystemOptions } from '../../ecosystem/ecosystem.ts'
 import type { PlannedApp } from '../../ecosystem/planned-app.ts'
@@ -16,10 +25,11 @@ import {
   changesOf,
   describeSkippedEdits,
   needsNewAgent,
-  publicPortOf,
   type FileChanges,
 } from '../../ecosystem/file-changes.ts'
 import type { AppRun } from './app-run.ts'
+import { describeEnded, describeRemoved, outcomeOf } from './file-outcome.ts'
+import { watchTrial } from './trial-replicas.ts'
 
 export interface FileParts {
   readonly source: EcosystemOptions
@@ -37,9 +47,15 @@ export interface FileParts {
 /** What the agent's log should say. */
 export type FileEvent =
   | { readonly type: 'appEnded'; readonly name: string; readonly message: string }
+  | { readonly type: 'rolledBack'; readonly message: string }
   | { readonly type: 'failure'; readonly message: string }
 
 type ReadOptions = Parameters<RecipeSource['read']>[0]
+
+interface Answer {
+  readonly changes: FileChanges
+  readonly report: Report
+}
 
 export class FileApps implements AsyncDisposable {
   readonly parts: FileParts
@@ -50,10 +66,9 @@ export class FileApps implements AsyncDisposable {
   /** Called after an app has started or ended. */
   onChange: () => void = () => {}
   readonly #runs = new Map<string, AppRun>()
-  /** The apps that a caller on another host has applied with `--prune`. The removed apps end once no other app is missing here. */
-  readonly #applied = new Set<string>()
-  /** Apps start and end in one operation at a time. */
-  #turn: Promise<unknown> = Promise.resolve()
+  readonly #machine = new ApplyMachine()
+  readonly #calls = new Map<number, Deferred<Answer>>()
+  #lastId = 0
   #isClosed = false
 
   constructor(parts: FileParts) {
@@ -78,19 +93,18 @@ export class FileApps implements AsyncDisposable {
     return readEcosystem({ ...this.parts.source, callerVariables, isRunning: true }, relocate)
   }
 
-  /** Creates the agents of these apps, without starting them. Rejects with `UsageError`. */
+  /** Creates the first agents, without starting them. Rejects with `UsageError`. */
   async add(apps: readonly PlannedApp[]): Promise<readonly AppRun[]> {
-    const runs = await Promise.all(apps.map(app => this.#create(app)))
-    if (this.#isClosed) throw new UsageError('the agent shuts down')
+    const runs = await Promise.all(apps.map(app => this.#create(app, this.parts.startProblem)))
     for (const run of runs) this.#runs.set(run.app.name, run)
+    this.#step({ type: 'opened', apps })
     this.#publish()
     return runs
   }
 
-  /** Returns what applying the file would change. Rejects with `UsageError` if any of its apps cannot run. */
-  async check({ apps }: Ecosystem): Promise<FileChanges> {
+  /** Rejects with `UsageError` if any app of the file cannot run. */
+  async check({ apps }: Ecosystem): Promise<void> {
     const { source, connect, presence } = this.parts
-    const changes = changesOf(this.apps, apps)
     for (const app of apps) {
       const own = app.recipe.variables[CONNECT_VARIABLE]
       const hasOtherServers =
@@ -102,93 +116,97 @@ export class FileApps implements AsyncDisposable {
         (hasOtherServers
           ? `its ${CONNECT_VARIABLE} names other servers than the agent's, which needs 'conclave down' and 'conclave up'`
           : undefined) ??
-        (changes.added.includes(app) ? presence.describeRival(app.name) : undefined)
+        (this.#runs.has(app.name) ? undefined : presence.describeRival(app.name))
       if (obstacle !== undefined) throw new UsageError(`${source.file}, app ${app.name}: ${obstacle}`)
       await (await this.#create(app)).close()
     }
-    return changes
   }
 
-  /** Starts the added apps, and gives the replaced apps their new agents. With `prunes`, a removed app first frees a port that is needed. */
-  start({ added, kept, replaced, removed }: FileChanges, prunes: boolean): Promise<Outcome> {
-    return this.#inTurn(async () => {
-      const needed = [...added, ...kept, ...replaced].map(publicPortOf)
-      const inTheWay = removed.filter(app => prunes && needed.includes(publicPortOf(app) ?? 0))
-      const outcomes = [await this.#end(inTheWay)]
-      if (replaced.length > 0) outcomes.push(await this.#replace(replaced))
-      if (outcomes.every(({ failures }) => failures.length === 0))
-        outcomes.push(await this.#launch(added.filter(({ name }) => !this.#runs.has(name))))
-      return joinOutcomes(outcomes)
-    })
+  editOf({ apps }: Ecosystem, prunes: boolean): Edit {
+    return { apps, prunes, working: this.runs.filter(run => run.works).map(({ app }) => app.name) }
   }
 
-  end(apps: readonly PlannedApp[]): Promise<Outcome> {
-    return this.#inTurn(() => this.#end(apps))
+  /** Returns the number of a new caller on this host. `closed` aborts when the caller has gone. */
+  admit(closed: AbortSignal): number {
+    const caller = ++this.#lastId
+    closed.addEventListener('abort', () => this.#step({ type: 'callerLeft', caller }))
+    return caller
   }
 
-  /** Waits until these apps are ready or have failed. */
-  async judge(runs: readonly AppRun[]): Promise<Outcome> {
-    const failures = await Promise.all(runs.map(run => run.judge()))
-    const failed = runs.filter((_, index) => failures[index] !== undefined)
-    return {
-      news: runs.filter(run => !failed.includes(run)).map(run => run.describeState()),
-      warnings: [],
-      failures: failures.flatMap(failure => failure?.reason ?? []),
-      output: failed.map(({ lastFailure }) => lastFailure).join(''),
-    }
+  call(call: ApplyCall): Promise<Answer> {
+    const id = ++this.#lastId
+    const answer = deferred<Answer>()
+    this.#calls.set(id, answer)
+    this.#step({ type: 'called', id, call })
+    return answer.promise
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isClosed = true
+    this.#step({ type: 'closed' })
     await Promise.all(this.runs.map(run => run.close()))
   }
 
-  #inTurn(work: () => Promise<Outcome>): Promise<Outcome> {
-    const outcome = this.#turn.then(work)
-    this.#turn = outcome.catch(() => {})
-    return outcome
+  #step(event: ApplyEvent): void {
+    for (const effect of this.#machine.step(event)) this.#execute(effect)
   }
 
-  async #create(app: PlannedApp): Promise<AppRun> {
+  #execute(effect: ApplyEffect): void {
+    const report = (verdicts: readonly Verdict[]): void => this.#step({ type: 'done', verdicts })
+    if (effect.type === 'replace') void this.#replace(effect.end, effect.launch).then(report)
+    else if (effect.type === 'judge')
+      void Promise.all(effect.names.map(name => judge(this.#runs.get(name)!))).then(report)
+    else if (effect.type === 'concluded') this.#log(effect.report)
+    else {
+      const answer = this.#calls.get(effect.id)!
+      this.#calls.delete(effect.id)
+      if (effect.type === 'answer') answer.resolve(effect)
+      else answer.reject(new Error(describeRefusal(effect.reason, this.parts.source.file)))
+    }
+  }
+
+  /** Never rejects, because the machine waits for the verdicts. */
+  async #replace(end: readonly string[], launch: readonly PlannedApp[]): Promise<readonly Verdict[]> {
+    const onError = (error: unknown): void =>
+      this.parts.onEvent({ type: 'failure', message: messageOf(error) })
+    await Promise.all(end.map(name => this.#runs.get(name)!.close().catch(onError)))
+    const created = await Promise.allSettled(launch.map(app => this.#create(app)))
+    if (this.#isClosed) return []
+    const runs = created.flatMap(each => (each.status === 'fulfilled' ? each.value : []))
+    for (const name of end) if (!runs.some(({ app }) => app.name === name)) this.#runs.delete(name)
+    for (const run of runs) this.#runs.set(run.app.name, run)
+    try {
+      this.#publish()
+    } catch (error) {
+      onError(error)
+    }
+    // `judge` reports a failed start.
+    for (const run of runs) run.start().catch(() => {})
+    return Promise.all(
+      created.map(async (each, index): Promise<Verdict> =>
+        each.status === 'fulfilled'
+          ? judge(each.value)
+          : { name: launch[index]!.name, state: 'absent', problem: messageOf(each.reason) },
+      ),
+    )
+  }
+
+  #log(report: Report): void {
+    const { onEvent } = this.parts
+    const { news, warnings, failures } = outcomeOf({ ...report, ended: [] })
+    for (const message of [...warnings, ...news]) onEvent({ type: 'rolledBack', message })
+    for (const message of failures) onEvent({ type: 'failure', message })
+    for (const name of report.ended) onEvent({ type: 'appEnded', name, message: describeEnded(name) })
+  }
+
+  async #create(app: PlannedApp, problem?: string): Promise<AppRun> {
     const { source, createRun } = this.parts
     try {
-      return await createRun(app, this.#recipesOf(app))
+      return await createRun(app, this.#recipesOf(app, problem))
     } catch (error) {
       if (codeOf(error) !== 'USAGE') throw error
       throw new UsageError(`${source.file}, app ${app.name}: ${messageOf(error)}`, error)
     }
-  }
-
-  /** An app that fails keeps its agent, as it does under `up`. */
-  async #launch(apps: readonly PlannedApp[]): Promise<Outcome> {
-    const runs = await this.add(apps)
-    // `judge` reports a failed start.
-    for (const run of runs) run.start().catch(() => {})
-    return this.judge(runs)
-  }
-
-  /** All old agents end first, so that two apps can swap their ports. */
-  async #replace(apps: readonly PlannedApp[]): Promise<Outcome> {
-    const runs = (): readonly AppRun[] => apps.flatMap(({ name }) => this.#runs.get(name) ?? [])
-    const previous = runs().map(({ app }) => app)
-    await Promise.all(runs().map(run => run.close()))
-    const outcome = await this.#launch(apps)
-    if (outcome.failures.length === 0) return outcome
-    await Promise.all(runs().map(run => run.close()))
-    const restored = await this.#launch(previous)
-    const warnings = restored.news.map(state => `the previous settings apply again, and ${state}`)
-    return { ...outcome, news: [], warnings, failures: [...outcome.failures, ...restored.failures] }
-  }
-
-  async #end(apps: readonly PlannedApp[]): Promise<Outcome> {
-    const runs = apps.flatMap(({ name }) => this.#runs.get(name) ?? [])
-    await Promise.all(runs.map(run => run.close()))
-    for (const { app } of runs) this.#runs.delete(app.name)
-    this.#publish()
-    const news = runs.map(({ app }) => `${app.name} has left the file, and has ended`)
-    for (const [index, { app }] of runs.entries())
-      this.parts.onEvent({ type: 'appEnded', name: app.name, message: news[index]! })
-    return { news, warnings: [], failures: [], output: '' }
   }
 
   #publish(): void {
@@ -199,21 +217,21 @@ export class FileApps implements AsyncDisposable {
   }
 
   /** Rereads the file for each restart of one app. */
-  #recipesOf({ name, recipe: first }: PlannedApp): RecipeSource {
+  #recipesOf({ name, recipe: first }: PlannedApp, problem: string | undefined): RecipeSource {
     let restart: Restart | undefined
     return {
       first,
-      // An app that a restart adds has passed the check of the file.
-      problem: this.#runs.size === 0 ? this.parts.startProblem : undefined,
+      problem,
       onRestart: order => {
-        const own = (restart = { order, staged: this.staged })
+        const own: Restart = { id: ++this.#lastId, order, staged: this.staged }
+        restart = own
         return isCommitted => {
           if (restart === own) restart = undefined
-          this.#conclude(name, own, isCommitted)
+          void this.#conclude(name, own, isCommitted)
         }
       },
       read: async options => {
-        if (options.isForRestart) return this.#reread(name, restart ?? {}, options)
+        if (options.isForRestart) return this.#reread(name, restart ?? { id: ++this.#lastId }, options)
         const { apps } = await this.read(this.variables, options.relocate)
         const app = apps.find(each => each.name === name)
         if (app === undefined || app.obstacle !== undefined)
@@ -231,13 +249,20 @@ export class FileApps implements AsyncDisposable {
     const isApplying = (order ?? staged) !== undefined
     const present = await this.read(staged ?? this.variables, relocate)
     const next = present.apps.find(app => app.name === name)
-    const changes = changesOf(this.apps, present.apps)
     if (staged === undefined) {
       for (const warning of present.warnings) if (!this.parts.warnings.includes(warning)) warn(warning)
-      if (order !== undefined) await this.#startForOtherHost(present, order, warn)
-      else for (const app of changes.added) warn(`the new app ${app.name} needs '${command}' on that host`)
+      const { added, removed } = changesOf(this.apps, present.apps)
+      if (order === undefined)
+        for (const app of added) warn(`the new app ${app.name} needs '${command}' on that host`)
+      else await this.check(present)
+      if (order?.prunes === false)
+        for (const app of removed) warn(describeRemoved(app.name, `${command} --all-hosts`))
     }
-    if (next === undefined && isApplying) return run.app.recipe
+    if (next === undefined && isApplying) {
+      await this.#prepare(run, restart, present)
+      restart.trial = { run, next: run.app }
+      return run.app.recipe
+    }
     if (next === undefined)
       throw new UsageError(`${file} no longer has the app ${name}; '${command} --prune' ends it`)
     if (next.obstacle !== undefined) throw new UsageError(`${file}, app ${name}: ${next.obstacle}`)
@@ -247,55 +272,84 @@ export class FileApps implements AsyncDisposable {
         `${file} changes who listens on the PORT of ${name}, which needs '${command}' on that host`,
       )
     describeSkippedEdits(run.app, next, { command, isApplying }).forEach(warn)
-    restart.next = isApplying ? await run.tryOut(next) : { ...run.app, recipe: next.recipe }
-    restart.changes = changes
+    if (isApplying) await this.#prepare(run, restart, present)
+    restart.trial = {
+      run,
+      next: isApplying ? await run.tryOut(next) : { ...run.app, recipe: next.recipe },
+      untilPortIsFree: isApplying ? watchTrial(run, next) : undefined,
+    }
     // The restart may have been cancelled during the evaluation.
-    if (restart.hasFailed) void run.adopt(run.app)
+    if (restart.isCommitted === false) void run.adopt(run.app)
     return next.recipe
   }
 
-  /** A caller on another host cannot call `start`, so the first restart that reaches this host does. */
-  async #startForOtherHost(
-    present: Ecosystem,
-    { prunes }: ApplyOrder,
-    warn: ReadOptions['warn'],
-  ): Promise<void> {
-    const changes = await this.check(present)
-    if (!prunes)
-      for (const { name } of changes.removed) warn(describeRemoved(name, `${this.command} --all-hosts`))
-    const { failures } = await this.start({ ...changes, replaced: [] }, prunes)
-    if (failures.length > 0) throw new UsageError(failures.join('; '))
-    if (prunes) for (const { name } of changes.added) this.#applied.add(name)
+  /** Lets the machine free the app's port. For a caller on another host, the machine also starts the added apps. */
+  async #prepare({ app: { name } }: AppRun, restart: Restart, present: Ecosystem): Promise<void> {
+    if (restart.isCommitted === false) throw new Error(describeRefusal('over', this.parts.source.file))
+    const { report } = await this.call({
+      type: 'restart',
+      restart: restart.id,
+      name,
+      edit: this.editOf(present, restart.order?.prunes === true),
+      isLocal: restart.staged !== undefined,
+    })
+    const { failures, warnings } = outcomeOf(report)
+    if (failures.length > 0) throw new UsageError([...failures, ...warnings].join('; '))
   }
 
-  #conclude(name: string, restart: Restart, isCommitted: boolean): void {
-    const { order, staged, next, changes } = restart
-    const run = this.#runs.get(name)
-    restart.hasFailed = !isCommitted
-    if (!isCommitted) this.#applied.clear()
-    if (run === undefined || next === undefined) return
-    void run.adopt(isCommitted ? next : run.app)
-    if (!isCommitted) return
-    this.#publish()
-    if (order?.prunes !== true || staged !== undefined) return
-    const { kept, replaced, removed } = changes!
-    this.#applied.add(name)
-    if (![...kept, ...replaced].every(app => this.#applied.has(app.name))) return
-    this.#applied.clear()
-    this.end(removed).catch((error: unknown) =>
-      this.parts.onEvent({ type: 'failure', message: messageOf(error) }),
-    )
+  /** A commit can follow a failure. See `RecipeSource.onRestart`. */
+  async #conclude(name: string, restart: Restart, isCommitted: boolean): Promise<void> {
+    const { id, trial } = restart
+    if (restart.isCommitted === isCommitted) return
+    restart.isCommitted = isCommitted
+    if (trial !== undefined && trial.run === this.#runs.get(name)) {
+      const { run, next, untilPortIsFree } = trial
+      void run.adopt(isCommitted ? next : run.app)
+      if (isCommitted) {
+        this.#step({ type: 'committed', restart: id, app: next })
+        return this.#publish()
+      }
+      await untilPortIsFree?.()
+    }
+    this.#step({ type: 'restartFailed', restart: id })
   }
 }
 
 /** One restart of one app. */
 interface Restart {
+  readonly id: number
   readonly order?: ApplyOrder | undefined
   readonly staged?: Variables | undefined
-  /** What the app becomes at the commit. Set once the file has been read. */
-  next?: PlannedApp
-  changes?: FileChanges
-  hasFailed?: boolean
+  /** Set once the file has been read. `next` is what the app becomes at the commit. */
+  trial?: {
+    readonly run: AppRun
+    readonly next: PlannedApp
+    readonly untilPortIsFree?: (() => Promise<void>) | undefined
+  }
+  isCommitted?: boolean
+}
+
+async function judge(run: AppRun): Promise<Verdict> {
+  const { name } = run.app
+  const failure = await run.judge()
+  if (failure === undefined) return { name, state: 'ready', summary: run.describeState() }
+  if (failure.isFallback)
+    return {
+      name,
+      state: 'fallback',
+      summary: run.describeState(),
+      problem: failure.reason,
+      output: run.lastFailure,
+    }
+  return { name, state: 'failed', problem: failure.reason, output: run.lastFailure }
+}
+
+function describeRefusal(reason: Refusal, file: string): string {
+  return {
+    busy: `another restart is applying ${file}`,
+    over: `the restart of ${file} has failed or was interrupted`,
+    closed: 'the agent shuts down',
+  }[reason]
 }
 
 /** See `AgentEntry.folders`. */
@@ -304,17 +358,4 @@ export function foldersOf(
   apps: readonly PlannedApp[],
 ): readonly string[] {
   return [...new Set([folder, dirname(file), ...apps.map(({ recipe }) => recipe.folder!)])]
-}
-
-export function describeRemoved(name: string, command: string): string {
-  return `${name} has left the file, and keeps running; '${command} --prune' ends it`
-}
-
-export function joinOutcomes(outcomes: readonly Outcome[]): Outcome {
-  return {
-    news: outcomes.flatMap(({ news }) => news),
-    warnings: outcomes.flatMap(({ warnings }) => warnings),
-    failures: outcomes.flatMap(({ failures }) => failures),
-    output: outcomes.map(({ output }) => output).join(''),
-  }
 }

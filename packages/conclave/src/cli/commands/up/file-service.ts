@@ -1,7 +1,7 @@
 // Serves one `restart` command on this host. `file-session.ts` has the protocol.
 
 import { messageOf, UsageError } from '@conclave/core'
-import type { FileService } from '../../agents/file-session.ts'
+import type { FileService, Outcome } from '../../agents/file-session.ts'
 import {
   callerVariablesOf,
   changedVariables,
@@ -10,15 +10,8 @@ import {
 } from '../../ecosystem/caller-variables.ts'
 import type { PlannedApp } from '../../ecosystem/planned-app.ts'
 import { publicPortOf, type FileChanges } from '../../ecosystem/file-changes.ts'
-import { describeRemoved, joinOutcomes, type FileApps } from './file-apps.ts'
-
-interface Planned {
-  readonly changes: FileChanges
-  readonly prunes: boolean
-  readonly variables: Variables
-  /** The apps as they ran before. */
-  readonly before: readonly PlannedApp[]
-}
+import type { FileApps } from './file-apps.ts'
+import { describeRemoved, outcomeOf } from './file-outcome.ts'
 
 /** `closed` aborts when the caller has gone. */
 export function fileServiceOf(apps: FileApps, closed: AbortSignal): FileService {
@@ -32,10 +25,14 @@ export function fileServiceOf(apps: FileApps, closed: AbortSignal): FileService 
       ecosystem => ecosystem.apps,
       () => [],
     )
-  let planned: Planned | undefined
-  closed.addEventListener('abort', () => {
-    if (planned !== undefined) apps.staged = undefined
-  })
+  const caller = apps.admit(closed)
+  const take = async (type: 'start' | 'finish' | 'rollBack'): Promise<Outcome> =>
+    outcomeOf((await apps.call({ type, caller })).report)
+  let staged: Variables | undefined
+  const unstage = (): void => {
+    if (apps.staged === staged) apps.staged = undefined
+  }
+  closed.addEventListener('abort', unstage)
   return {
     async compare({ name, variables }) {
       const changed = changedVariables(layOver(variables), { ...process.env, ...apps.variables })
@@ -58,11 +55,10 @@ export function fileServiceOf(apps: FileApps, closed: AbortSignal): FileService 
       // The agent keeps no variable that it has anyway, because that variable would hide a later edit of a .env file.
       const variables = changedVariables(layOver(given), afterReboot?.variables ?? process.env)
       const present = (Object.keys(variables).length === 0 && afterReboot) || (await apps.read(variables))
-      const changes = await apps.check(present)
-      if (apps.staged !== undefined) throw new Error(`another restart is applying ${file}`)
+      await apps.check(present)
       if (closed.aborted) throw new Error(messageOf(closed.reason))
-      planned = { changes, prunes, variables, before: apps.apps }
-      apps.staged = variables
+      const { changes } = await apps.call({ type: 'plan', caller, edit: apps.editOf(present, prunes) })
+      apps.staged = staged = variables
       const forgotten = describeDifference(afterReboot?.apps ?? [], present.apps)
       const reboot = `a reboot or a new agent forgets the variables of your shell, which set ${forgotten}; keep them in an --env-file, or in the unit's file of variables`
       return {
@@ -72,39 +68,36 @@ export function fileServiceOf(apps: FileApps, closed: AbortSignal): FileService 
           isKept: changes.kept.includes(app),
         })),
         removed: changes.removed.map(({ name }) => name),
+        canRollBack: true,
         warnings: [
           ...present.warnings.filter(warning => !apps.parts.warnings.includes(warning)),
           ...(forgotten === undefined ? [] : [reboot]),
-          ...describeStops(planned, apps.command),
+          ...describeStops(changes, prunes, apps),
         ],
       }
     },
 
-    start: () => apps.start(planned!.changes, planned!.prunes),
+    start: () => take('start'),
 
     async finish() {
-      const { changes, prunes, before, variables } = planned!
-      apps.variables = variables
-      const scaled = apps.runs.filter(({ app }) =>
-        before.some(({ name, settings }) => name === app.name && settings.nodes !== app.settings.nodes),
-      )
-      const scaling = await apps.judge(
-        scaled.filter(({ app }) => changes.kept.some(({ name }) => name === app.name)),
-      )
-      const pruning = await apps.end(prunes && scaling.failures.length === 0 ? changes.removed : [])
-      const warnings = apps.runs.flatMap(({ unreachable }) => unreachable ?? [])
-      return { ...joinOutcomes([scaling, pruning]), warnings }
+      apps.variables = staged ?? apps.variables
+      const outcome = await take('finish').finally(unstage)
+      const unreachable = apps.runs.flatMap(run => run.unreachable ?? [])
+      return { ...outcome, warnings: [...outcome.warnings, ...unreachable] }
     },
+
+    rollBack: () => take('rollBack'),
   }
 }
 
 /** Names the apps that have left the file, and the ports that will close. */
 function describeStops(
-  { changes: { replaced, removed }, prunes, before }: Planned,
-  command: string,
+  { replaced, removed }: FileChanges,
+  prunes: boolean,
+  { apps, command }: FileApps,
 ): readonly string[] {
   const closing = (name: string): string => {
-    const port = publicPortOf(before.find(app => app.name === name)!)
+    const port = publicPortOf(apps.find(app => app.name === name)!)
     return port === undefined ? '' : `, which closes port ${port}`
   }
   return [
