@@ -53,8 +53,8 @@ export function openHome(files: Record<string, string> = {}, variables: Record<s
     await temporary.remove()
   })
   const optionsOf = (cwd: string, more = {}) => ({ cwd: path(cwd), env: { ...env, PWD: path(cwd), ...more } })
-  const run = (words: string, cwd = 'shop', more = {}) =>
-    runProcess([process.execPath, BIN, ...words.split(' ')], optionsOf(cwd, more))
+  const run = (words: string, cwd = 'shop', more = {}, bin = BIN) =>
+    runProcess([process.execPath, bin, ...words.split(' ')], optionsOf(cwd, more))
   return {
     path,
     env,
