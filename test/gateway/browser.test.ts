@@ -57,8 +57,10 @@ test(
       await page.getByText(/is 1\d % done/).waitFor()
     }
     const [leader] = (await headline.textContent())!.split(' ')
+    // The stopwatch disappears by itself, so the page looks for it in each frame.
+    const stopwatch = page.waitForFunction(() => document.querySelector('.stopwatch') !== null)
     await page.getByRole('button', { name: 'Kill the leader' }).click()
-    await page.getByText('without a leader').waitFor()
+    await stopwatch
     await page.getByRole('listitem').getByText(`${leader} has died`).waitFor()
     await page.getByRole('listitem').getByText('takes over').waitFor()
     await page.getByText(`replaces ${leader}`).waitFor()
