@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import { messageOf, UsageError } from '@conclave/core'
-import { oneLine } from '../one-line.ts'
+import { oneLine } from '../wording.ts'
 import { threadImportsFor } from './thread-imports.ts'
 
 /** A kind of value that users pass to a command as `file#name`. */

@@ -1,6 +1,7 @@
 import type { ZooKeeper } from '@conclave/client'
 import { nodeClock } from '@conclave/core'
-import { duration, sayAt } from '../terminal/output.ts'
+import { sayAt } from '../terminal/output.ts'
+import { duration } from '../../api/wording.ts'
 
 /** After this time, in milliseconds, the user learns the reason for the wait. */
 const PATIENCE_MS = 1_000

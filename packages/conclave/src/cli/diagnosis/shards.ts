@@ -1,6 +1,6 @@
 import type { ZooKeeper } from '@conclave/client'
 import type { ShardSummary } from '@conclave/discovery'
-import { count } from '../terminal/output.ts'
+import { count } from '../../api/wording.ts'
 import { shown, type Shown } from '../terminal/shown.ts'
 
 export async function listShards(zk: ZooKeeper, signal?: AbortSignal): Promise<ShardSummary[]> {

@@ -1,7 +1,7 @@
 import type { Cluster, HubsHealth, SingleCopies } from '@conclave/cluster'
 import { arePeers } from '../connecting/are-peers.ts'
 import type { LiveNodes } from '../connecting/live-nodes.ts'
-import { count } from '../terminal/output.ts'
+import { count } from '../../api/wording.ts'
 import { paint, shown, type Shown } from '../terminal/shown.ts'
 
 /** Beside a store, the disks are only caches. A silent node would make the command wait. */

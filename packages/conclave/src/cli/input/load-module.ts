@@ -4,7 +4,7 @@ import type { LoadedCode } from '@conclave/cluster'
 import { messageOf, UsageError } from '@conclave/core'
 import { jsonLogger, logsJson } from '../../api/json-log.ts'
 import { threadImportsFor } from '../../api/modules/thread-imports.ts'
-import { oneLine } from '../../api/one-line.ts'
+import { oneLine } from '../../api/wording.ts'
 
 /** Loads a task module in a separate thread, as the nodes do. Throws `UsageError`, and the signal's reason after an abort. */
 export async function loadTaskModule(

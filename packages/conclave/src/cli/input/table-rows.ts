@@ -1,6 +1,6 @@
 import { codeOf, readTextPieces, TEXT_LIMITS, TextTooLargeError, UsageError } from '@conclave/core'
 import { parse, type Parser } from 'csv-parse'
-import { count } from '../terminal/output.ts'
+import { count } from '../../api/wording.ts'
 import type { ByteSource } from './byte-source.ts'
 
 export interface TableOptions {

@@ -1,5 +1,6 @@
 import type { BackupInfo } from '@conclave/cluster'
-import { count, warn } from './output.ts'
+import { warn } from './output.ts'
+import { count } from '../../api/wording.ts'
 
 const MAX_SHOWN = 5
 

@@ -1,6 +1,6 @@
 import type { ReplicaDirectory } from '@conclave/cluster'
 import type { ElectionState } from '@conclave/recipes'
-import { count, duration } from './output.ts'
+import { count, duration } from '../../api/wording.ts'
 import { paint, shown, type Shown } from './shown.ts'
 
 /** Who leads, since when, and who is next. */

@@ -1,5 +1,5 @@
 import type { TaskError } from '@conclave/cluster'
-import { oneLine } from '../../api/one-line.ts'
+import { oneLine } from '../../api/wording.ts'
 import { jsonLine } from './output.ts'
 
 /** The name and the message of what a task threw. */

@@ -1,6 +1,6 @@
 import type { TaskEvent } from '@conclave/cluster'
 import { forTerminal } from '@conclave/core'
-import { count } from './output.ts'
+import { count } from '../../api/wording.ts'
 
 /** Formats a task event, with one output line for each line of its text. */
 export function describeEvent(event: TaskEvent, by: 'task' | 'attempt' = 'task'): string {

@@ -7,7 +7,7 @@ import type {
   ProgramTraffic,
 } from '@conclave/cluster'
 import { replicaName } from '@conclave/core'
-import { count, duration } from './output.ts'
+import { count, duration } from '../../api/wording.ts'
 import { paint, shown, type Shown } from './shown.ts'
 import { formatTable, type Column } from './table.ts'
 

@@ -1,5 +1,6 @@
 import type { QueueStats, QueueWait } from '@conclave/cluster'
-import { count, describeMove, duration, timeOf } from './output.ts'
+import { describeMove, timeOf } from './output.ts'
+import { count, duration } from '../../api/wording.ts'
 import { joinShown, paint, type Shown } from './shown.ts'
 
 /** The reasons why no node can run some tasks of the queue. */

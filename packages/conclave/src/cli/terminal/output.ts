@@ -9,6 +9,7 @@ import {
   type LogLevel,
 } from '@conclave/core'
 import { logsJson } from '../../api/json-log.ts'
+import { count } from '../../api/wording.ts'
 
 /** Prints a message as one line on standard error. Standard output is for data. */
 export function say(line: string): void {
@@ -51,13 +52,6 @@ export function jsonLine(value: unknown): string {
   return printableJson(JSON.stringify(value ?? null))
 }
 
-/** Formats a number with its noun: `1 task`, `2 tasks`. */
-export function count(number: number, noun: string): string {
-  // Loading the locale takes a tenth of a short command's time.
-  const digits = Number.isInteger(number) && Math.abs(number) < 1_000 ? number : number.toLocaleString('en')
-  return `${digits} ${noun}${number === 1 ? '' : 's'}`
-}
-
 /** Formats the target size of a fleet: `4 nodes`, `2 to 20 replicas`. */
 export function describeTarget({ min, max }: FleetTarget, noun: 'node' | 'replica'): string {
   return min === max ? count(max, noun) : `${min} to ${count(max, noun)}`
@@ -92,21 +86,4 @@ export function declareDeadLine(nodeId: string, cluster: string): string {
 
 export function timeOf(atMs: number): string {
   return new Date(atMs).toJSON()?.replace(/\.\d+Z$/, 'Z') ?? 'never'
-}
-
-/** Formats a duration in its two largest units: `12 s`, `3 min 12 s`, `5 h`, `2 d 5 h`. */
-export function duration(durationMs: number): string {
-  const seconds = Math.floor(durationMs / 1000)
-  const units: [number, string][] = [
-    [Math.floor(seconds / 86_400), 'd'],
-    [Math.floor(seconds / 3_600) % 24, 'h'],
-    [Math.floor(seconds / 60) % 60, 'min'],
-    [seconds % 60, 's'],
-  ]
-  const first = units.findIndex(([number, unit]) => number > 0 || unit === 's')
-  return units
-    .slice(first, first + 2)
-    .filter(([number], i) => i === 0 || number > 0)
-    .map(([number, unit]) => `${number} ${unit}`)
-    .join(' ')
 }

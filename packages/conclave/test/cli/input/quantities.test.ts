@@ -9,7 +9,7 @@ import {
   rate,
   wholeNumber,
 } from '../../../src/cli/input/quantities.ts'
-import { duration as printed } from '../../../src/cli/terminal/output.ts'
+import { duration as printed } from '../../../src/api/wording.ts'
 
 test('options - whole numbers within their bounds, and nothing else', () => {
   const port = wholeNumber(0, 65_535)

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { duration } from '../../../src/cli/terminal/output.ts'
+import { duration } from '../../../src/api/wording.ts'
 
 test.each([
   [0, '0 s'],

@@ -2,7 +2,7 @@ import { X509Certificate } from 'node:crypto'
 import { connect } from 'node:tls'
 import { formatEndpoint } from '@conclave/core'
 import type { Asked } from '@conclave/launcher'
-import { count } from '../../terminal/output.ts'
+import { count } from '../../../api/wording.ts'
 import type { Finding } from './finding.ts'
 
 /**

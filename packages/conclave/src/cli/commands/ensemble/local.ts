@@ -14,7 +14,8 @@ import {
 import { Exit, ExitCode } from '../../exit.ts'
 import { interruptSignal } from '../../interrupt.ts'
 import { print } from '../../terminal/line-writer.ts'
-import { count, say, toJson } from '../../terminal/output.ts'
+import { say, toJson } from '../../terminal/output.ts'
+import { count } from '../../../api/wording.ts'
 import { formatTable, type Column } from '../../terminal/table.ts'
 import { wholeNumber } from '../../input/quantities.ts'
 

@@ -13,7 +13,8 @@ import {
   type LiveJob,
 } from '../../connecting/live-jobs.ts'
 import { LiveNodes } from '../../connecting/live-nodes.ts'
-import { count, describeAbsence, duration, jsonLine, say, toJson } from '../../terminal/output.ts'
+import { describeAbsence, jsonLine, say, toJson } from '../../terminal/output.ts'
+import { count, duration } from '../../../api/wording.ts'
 import { joinShown, type Shown } from '../../terminal/shown.ts'
 import { printRows } from '../../terminal/print-rows.ts'
 import type { Column } from '../../terminal/table.ts'

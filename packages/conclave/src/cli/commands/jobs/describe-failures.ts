@@ -1,7 +1,7 @@
 import type { Job, JobProgress } from '@conclave/cluster'
 import { messageOf } from '@conclave/core'
 import { detailsOf, headlineOf } from '../../terminal/describe-error.ts'
-import { count } from '../../terminal/output.ts'
+import { count } from '../../../api/wording.ts'
 
 /** Returns the lines for each kind of failure, the most frequent kind first. */
 export async function describeFailures(

@@ -5,7 +5,8 @@ import { connectionOf, type ConnectionValues } from '../../input/connection-opti
 import { interruptSignal } from '../../interrupt.ts'
 import { listSome } from '../../terminal/describe-backup.ts'
 import { print } from '../../terminal/line-writer.ts'
-import { count, toJson, warn } from '../../terminal/output.ts'
+import { toJson, warn } from '../../terminal/output.ts'
+import { count } from '../../../api/wording.ts'
 import { withLockServers } from './with-lock-servers.ts'
 
 /** `conclave locks unblock` */

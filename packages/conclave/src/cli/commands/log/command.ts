@@ -5,7 +5,8 @@ import { UsageError } from '@conclave/core'
 import { Command } from 'commander'
 import { interruptSignal } from '../../interrupt.ts'
 import { LineWriter } from '../../terminal/line-writer.ts'
-import { count, jsonLine, say } from '../../terminal/output.ts'
+import { jsonLine, say } from '../../terminal/output.ts'
+import { count } from '../../../api/wording.ts'
 import { shown } from '../../terminal/shown.ts'
 
 interface LogOptions {

@@ -4,7 +4,8 @@ import { withCluster } from '../../connecting/with-cluster.ts'
 import { taskKey } from '../../input/queue-names.ts'
 import { describeWait } from '../../terminal/describe-queue.ts'
 import { print } from '../../terminal/line-writer.ts'
-import { count, jsonLine, say } from '../../terminal/output.ts'
+import { jsonLine, say } from '../../terminal/output.ts'
+import { count } from '../../../api/wording.ts'
 import { part, queueArgument, type PartValues } from './part.ts'
 
 interface EndWaitsValues extends PartValues {

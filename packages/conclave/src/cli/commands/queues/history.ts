@@ -1,6 +1,6 @@
 import type { HistoryDetails, QueuedTaskDetails } from '@conclave/gateway'
 import { headlineOf } from '../../terminal/describe-error.ts'
-import { count } from '../../terminal/output.ts'
+import { count } from '../../../api/wording.ts'
 import { joinShown, type Shown, type Tone } from '../../terminal/shown.ts'
 import { formatTable, type Column } from '../../terminal/table.ts'
 import { briefValue, cut, exactDuration, timeOf } from './text.ts'

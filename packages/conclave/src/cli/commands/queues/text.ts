@@ -1,5 +1,6 @@
 import type { QueuedTaskState, StepInfo } from '@conclave/cluster'
-import { duration, jsonLine } from '../../terminal/output.ts'
+import { jsonLine } from '../../terminal/output.ts'
+import { duration } from '../../../api/wording.ts'
 import { joinShown, shown, type Shown, type Tone } from '../../terminal/shown.ts'
 import { sizeOf } from '../../terminal/size.ts'
 

@@ -3,7 +3,8 @@ import { withCluster, type ClusterValues } from '../../connecting/with-cluster.t
 import { addConnectionOptions } from '../../input/connection-options.ts'
 import { clusterOption } from '../../input/options.ts'
 import { LineWriter } from '../../terminal/line-writer.ts'
-import { count, say, toJson, warn } from '../../terminal/output.ts'
+import { say, toJson, warn } from '../../terminal/output.ts'
+import { count } from '../../../api/wording.ts'
 import { paint, shown } from '../../terminal/shown.ts'
 
 interface RepairValues extends ClusterValues {

@@ -1,6 +1,7 @@
 import type { RestoredTrees, RestorePreview, TreeDifference } from '@conclave/cluster'
 import { listSome } from '../../terminal/describe-backup.ts'
-import { count, say, warn } from '../../terminal/output.ts'
+import { say, warn } from '../../terminal/output.ts'
+import { count } from '../../../api/wording.ts'
 
 const MAX_TREES = 20
 

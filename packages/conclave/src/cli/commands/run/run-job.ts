@@ -25,7 +25,8 @@ import { explainConnecting } from '../../connecting/explain-connecting.ts'
 import { LineWriter } from '../../terminal/line-writer.ts'
 import { startLocalCluster } from '../../../api/local-cluster/local-cluster.ts'
 import { showNodeWarnings } from '../../../api/local-cluster/node-log.ts'
-import { count, describeUnreachable, say } from '../../terminal/output.ts'
+import { describeUnreachable, say } from '../../terminal/output.ts'
+import { count } from '../../../api/wording.ts'
 import {
   findRunningCluster,
   lockOwnCluster,

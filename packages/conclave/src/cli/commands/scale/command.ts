@@ -5,7 +5,8 @@ import { explainWait } from '../../connecting/explain-wait.ts'
 import { addConnectionOptions } from '../../input/connection-options.ts'
 import { clusterOption } from '../../input/options.ts'
 import { nounFor } from '../../terminal/describe-programs.ts'
-import { count, describeTarget, say, warn } from '../../terminal/output.ts'
+import { describeTarget, say, warn } from '../../terminal/output.ts'
+import { count } from '../../../api/wording.ts'
 import { withCluster, type ClusterValues } from '../../connecting/with-cluster.ts'
 import {
   changedTarget,

@@ -3,7 +3,8 @@ import { Command } from 'commander'
 import { serverStatus, type ServerStatus } from '@conclave/launcher'
 import { Exit, ExitCode } from '../../exit.ts'
 import { LineWriter } from '../../terminal/line-writer.ts'
-import { duration, toJson } from '../../terminal/output.ts'
+import { toJson } from '../../terminal/output.ts'
+import { duration } from '../../../api/wording.ts'
 import { folderOf, settingsOf } from './options.ts'
 
 interface StatusOptions {

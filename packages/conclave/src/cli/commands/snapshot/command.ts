@@ -1,7 +1,8 @@
 import type { InspectedSnapshot, SnapshotZnode } from '@conclave/server'
 import { Command } from 'commander'
 import { LineWriter } from '../../terminal/line-writer.ts'
-import { count, jsonLine } from '../../terminal/output.ts'
+import { jsonLine } from '../../terminal/output.ts'
+import { count } from '../../../api/wording.ts'
 import { shown } from '../../terminal/shown.ts'
 
 interface SnapshotOptions {

@@ -3,7 +3,8 @@ import { ConclaveError, nodeClock, sleep } from '@conclave/core'
 import type { Command } from 'commander'
 import { showFailure } from '../../agents/find-agents.ts'
 import { toggleCommand, untilStatus, type Toggled } from '../../connecting/toggle-program.ts'
-import { count, duration, say, warn } from '../../terminal/output.ts'
+import { say, warn } from '../../terminal/output.ts'
+import { count, duration } from '../../../api/wording.ts'
 import { judgeStart, type StartOutcome } from './judge-start.ts'
 
 const READY_TIMEOUT_MS = 100_000

@@ -1,5 +1,5 @@
 import type { ClusterStatus } from '@conclave/cluster'
-import { count } from '../../terminal/output.ts'
+import { count } from '../../../api/wording.ts'
 import { paint, shown, type Shown } from '../../terminal/shown.ts'
 
 export function describeDamage({

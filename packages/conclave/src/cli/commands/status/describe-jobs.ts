@@ -1,6 +1,6 @@
 import type { ReplicaDirectory } from '@conclave/cluster'
 import { describePhase, toneOfPhase, waitsOf, type LiveJob } from '../../connecting/live-jobs.ts'
-import { count, duration } from '../../terminal/output.ts'
+import { count, duration } from '../../../api/wording.ts'
 import { paint, shown, type Shown } from '../../terminal/shown.ts'
 
 export function describeJobs(

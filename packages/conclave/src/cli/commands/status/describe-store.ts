@@ -1,5 +1,5 @@
 import type { ReplicaDirectory, StoreHealth, StoreProblem } from '@conclave/cluster'
-import { count } from '../../terminal/output.ts'
+import { count } from '../../../api/wording.ts'
 import { paint, shown, type Shown } from '../../terminal/shown.ts'
 import { sizeOf } from '../../terminal/size.ts'
 

@@ -1,5 +1,5 @@
 import { forOneLine } from '@conclave/core'
-import { count, duration } from '../../terminal/output.ts'
+import { count, duration } from '../../../api/wording.ts'
 import type { Shown } from '../../terminal/shown.ts'
 import { formatTable, widthOf, type Column } from '../../terminal/table.ts'
 import { wrap } from '../../terminal/wrap.ts'

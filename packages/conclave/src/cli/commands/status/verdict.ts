@@ -1,7 +1,7 @@
 import { findProblems, type Problem, type ReplicaDirectory } from '@conclave/cluster'
 import { nameOfProgram, ownProgramsOf } from '../../terminal/describe-programs.ts'
 import { electionName } from '../../terminal/describe-replica.ts'
-import { count } from '../../terminal/output.ts'
+import { count } from '../../../api/wording.ts'
 import { factsOf } from '../../diagnosis/facts.ts'
 import { taskWorkersOf, type ObservedStatus } from '../../diagnosis/live-status.ts'
 

@@ -1,6 +1,7 @@
 import type { Agent, AgentNode } from '@conclave/cluster'
 import { replicaName } from '@conclave/core'
-import { duration, say, sayAt } from '../../terminal/output.ts'
+import { say, sayAt } from '../../terminal/output.ts'
+import { duration } from '../../../api/wording.ts'
 
 export interface Wording {
   /** Names a replica that is up, and says where it listens. */

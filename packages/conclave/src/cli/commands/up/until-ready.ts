@@ -1,6 +1,7 @@
 import { supervisorOf, type Agent, type AgentNode } from '@conclave/cluster'
 import { nodeClock, type Timer } from '@conclave/core'
-import { duration, warn } from '../../terminal/output.ts'
+import { warn } from '../../terminal/output.ts'
+import { duration } from '../../../api/wording.ts'
 
 /** A start has failed when the replicas of one place have failed this often. */
 const MAX_FAILED_STARTS = 3

@@ -1,6 +1,7 @@
 import { hubOf, NoAuthError, type ZooKeeper } from '@conclave/client'
 import { parentPath } from '@conclave/protocol'
-import { count, warn } from '../../terminal/output.ts'
+import { warn } from '../../terminal/output.ts'
+import { count } from '../../../api/wording.ts'
 
 const MAX_NAMED = 3
 
