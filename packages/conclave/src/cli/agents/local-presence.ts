@@ -6,17 +6,15 @@ import {
   deferred,
   identityOf,
   listenSealed,
-  messageOf,
   nodeClock,
   orAborted,
   realPathOf,
   type SealedPeer,
   type SealedPort,
 } from '@conclave/core'
-import { interrupt, interruptSignal } from '../interrupt.ts'
-import { warn } from '../terminal/output.ts'
 import { describeEntry, readEntries, writeEntry, type AgentEntry } from './agent-entries.ts'
 import { ask, type ControlAnswer, type ControlRequest } from './control-client.ts'
+import type { DaemonContext } from './events.ts'
 import { serveFileSession, type FileService } from './file-session.ts'
 import { LogWriter } from './log-writer.ts'
 import { rivalsOf } from './match-agents.ts'
@@ -45,8 +43,9 @@ export class LocalPresence implements AsyncDisposable {
   /** Set once the apps of an ecosystem file have started. */
   openFileService: ((closed: AbortSignal) => FileService) | undefined
   readonly #options: PresenceOptions
+  readonly #context: DaemonContext
   readonly #outputs = new Map<string, ProgramOutput>()
-  readonly #writer = new LogWriter(warn)
+  readonly #writer = new LogWriter(description => this.#context.emit({ type: 'logFailed', description }))
   /** The handlers of the connections that have opened a `FileSession`. */
   readonly #sessions = new WeakMap<SealedPeer, (message: unknown) => void>()
   readonly #claimed = deferred()
@@ -56,14 +55,15 @@ export class LocalPresence implements AsyncDisposable {
   #removeEntry = (): void => {}
   readonly #onExit = (): void => this.#removeEntry()
 
-  private constructor(options: PresenceOptions) {
+  private constructor(options: PresenceOptions, context: DaemonContext) {
     this.#options = options
+    this.#context = context
     for (const name of options.programs) this.outputOf(name)
   }
 
   /** Rejects with the code `AGENT_RUNS` if this host already runs one of the programs, and `isExclusive` is set. */
-  static async open(options: PresenceOptions): Promise<LocalPresence> {
-    const presence = new LocalPresence(options)
+  static async open(options: PresenceOptions, context: DaemonContext): Promise<LocalPresence> {
+    const presence = new LocalPresence(options, context)
     try {
       await presence.#claim()
     } catch (error) {
@@ -115,8 +115,7 @@ export class LocalPresence implements AsyncDisposable {
     try {
       this.#removeEntry = writeEntry(entry)
     } catch (error) {
-      if (this.#options.isExclusive)
-        warn(`'conclave logs' and 'conclave down' will not find this agent: ${messageOf(error)}`)
+      if (this.#options.isExclusive) this.#context.emit({ type: 'unlisted', error })
     }
     if (this.#hasClaimed) this.#registerLogs()
   }
@@ -153,7 +152,7 @@ export class LocalPresence implements AsyncDisposable {
       // If two agents start together and see each other, the older waits for the younger to give way.
       const request = { type: rival.id < entry.id ? 'hello' : 'claimed' } as const
       const isThere = ask(rival, request).catch(() => true)
-      if (!(await orAborted(isThere, interruptSignal()))) continue
+      if (!(await orAborted(isThere, this.#context.signal))) continue
       const fact = `${name} already runs on this host, under the agent of ${describeEntry(rival)}`
       if (isExclusive)
         throw new ConclaveError(
@@ -162,7 +161,7 @@ export class LocalPresence implements AsyncDisposable {
             code: 'AGENT_RUNS',
           },
         )
-      warn(`${fact}; this agent runs further replicas`)
+      this.#context.emit({ type: 'rivalFound', description: fact })
     }
     this.#hasClaimed = true
     this.#claimed.resolve()
@@ -181,7 +180,7 @@ export class LocalPresence implements AsyncDisposable {
         return void this.#claimed.promise.then(() => finish())
       case 'down':
         finish()
-        return interrupt()
+        return this.#context.emit({ type: 'downRequested' })
       case 'file':
         return void this.#sessions.set(peer, serveFileSession(peer, this.openFileService))
       case 'failure':

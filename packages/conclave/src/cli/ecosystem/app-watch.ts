@@ -2,16 +2,10 @@
 
 import { isRecord } from '@conclave/core'
 import { splitWords, type Fields } from './app-fields.ts'
-
-export interface WatchSettings {
-  /** Paths relative to the app's folder. */
-  readonly watch?: readonly string[] | undefined
-  /** Paths and glob patterns, relative to the app's folder. */
-  readonly ignoreWatch?: readonly string[] | undefined
-}
+import type { AppSettings } from './planned-app.ts'
 
 /** Throws `UsageError` for a wrong `watch`. */
-export function watchSettingsOf(fields: Fields): WatchSettings {
+export function watchSettingsOf(fields: Fields): Pick<AppSettings, 'watch' | 'ignoreWatch'> {
   const words = fields.words('watch')
   const isExclusion = (word: string): boolean => word.startsWith('!')
   const ignored = [...ignoredOf(fields), ...words.filter(isExclusion).map(word => word.slice(1))]

@@ -9,12 +9,12 @@ import type { DefaultsVersion } from '../../api/defaults/versions.ts'
 import { defaultValuesOf, type DefaultValues } from '../input/default-flags.ts'
 import type { ProgramValues } from '../input/program-values.ts'
 import { OPERATOR_VARIABLES } from '../input/operator-variables.ts'
-import type { LogSettings } from '../agents/log-settings.ts'
 import { commandOf, type AppCommand } from './app-command.ts'
 import { Fields } from './app-fields.ts'
 import { logSettingsOf } from './app-logs.ts'
-import { watchSettingsOf, type WatchSettings } from './app-watch.ts'
+import { watchSettingsOf } from './app-watch.ts'
 import { defaultsVersionOf, ownSettingsOf, switchOf } from './own-settings.ts'
+import type { AppSettings } from './planned-app.ts'
 
 const DEFAULT_READY_TIMEOUT_MS = 3_000
 const DEFAULT_START_TIMEOUT_MS = 30_000
@@ -44,13 +44,7 @@ export interface App {
   readonly port: string | undefined
   readonly isCluster: boolean
   readonly conventions: Omit<Conventions, 'port'>
-  /** These belong to the agent instead of a release, so only `restart FILE` changes them. */
-  readonly settings: Partial<ProgramValues> &
-    WatchSettings & {
-      readonly nodes: number
-      readonly logs?: LogSettings | undefined
-      readonly startOffline?: boolean | undefined
-    }
+  readonly settings: AppSettings
   /** The defaults that apply if the app gets a stable port. */
   readonly portDefaults: DefaultValues
   readonly hasEnvironment: boolean

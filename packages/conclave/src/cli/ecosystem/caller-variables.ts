@@ -1,16 +1,12 @@
 // `restart FILE` evaluates the file with its caller's variables on top of the agent's. Messages name variables, but never show a value.
 
 import { isDeepStrictEqual } from 'node:util'
-import { codeOf, messageOf, UsageError } from '@conclave/core'
 import type { PlannedApp } from './planned-app.ts'
-import { loadFile, type LoadedFile, type Surroundings } from './load-file.ts'
 
 export type Variables = Readonly<Record<string, string>>
 
 /** The caller's own settings, and what a shell or Node.js maintains for each process. */
 const WITHHELD = /^(CONCLAVE_.*|NODE_CHANNEL_.*|PWD|OLDPWD|SHLVL|_)$/i
-/** A shorter value, such as `1`, would match all over a message. */
-const MIN_HIDDEN_CHARS = 4
 const MAX_LISTED_NAMES = 10
 
 /**
@@ -37,41 +33,6 @@ export function callerVariablesOf(given: Variables, apps: readonly PlannedApp[])
 /** Returns the variables that `present` lacks, or has with another value. */
 export function changedVariables(given: Variables, present: NodeJS.ProcessEnv): Variables {
   return Object.fromEntries(Object.entries(given).filter(([name, value]) => present[name] !== value))
-}
-
-/** Like `loadFile`. */
-export async function loadWithVariables(
-  path: string,
-  { cwd, env }: Surroundings,
-  given: Variables,
-): Promise<LoadedFile> {
-  const changed = Object.entries(changedVariables(given, env))
-  if (changed.length === 0) return loadFile(path, { cwd, env })
-  const [loaded, alone] = await Promise.all([
-    loadFile(path, { cwd, env: { ...env, ...given } }).catch((error: unknown) => {
-      throw codeOf(error) === 'USAGE' ? new UsageError(withoutValues(messageOf(error), path, changed)) : error
-    }),
-    loadFile(path, { cwd, env }).catch(() => undefined),
-  ])
-  // dotenv skips a variable that the caller has set. The apps still need that variable, and the agent lacks it.
-  const skipped = changed.filter(([name]) => alone?.variables[name] !== undefined)
-  return { value: loaded.value, variables: { ...Object.fromEntries(skipped), ...loaded.variables } }
-}
-
-/** The file's own error message may quote a variable. */
-function withoutValues(
-  message: string,
-  path: string,
-  variables: readonly (readonly [string, string])[],
-): string {
-  const start = message.startsWith(path) ? path : ''
-  return (
-    start +
-    variables
-      .filter(([, value]) => value.length >= MIN_HIDDEN_CHARS)
-      .sort(([, a], [, b]) => b.length - a.length)
-      .reduce((text, [name, value]) => text.replaceAll(value, () => `$${name}`), message.slice(start.length))
-  )
 }
 
 /** Names what differs between two evaluations of a file, such as `API_KEY of web`. Returns `undefined` if they are equal. */

@@ -28,10 +28,6 @@ const PM2_VARIABLES: Readonly<Record<string, string>> = {
   PROCESS_TITLE: 'the app must set process.title itself',
 }
 
-/** For an app that has exited with code 0. Tools in watch mode do that at the end of their input. */
-export const ENDED_INPUT_ADVICE =
-  'unlike pm2, Conclave ends standard input at once; if the app exits because of that, add conclave: { openStdin: true }'
-
 /** Returns one warning for all keys, or nothing. */
 export function describeIgnoredKeys(keys: readonly string[], file: string): readonly string[] {
   if (keys.length === 0) return []

@@ -9,11 +9,12 @@ import { Fields } from './app-fields.ts'
 import { logSettingsOf } from './app-logs.ts'
 import { portPlanOf, type PortPlan } from './app-ports.ts'
 import { appOf, namesOf, textsOf, type App, type FileContext } from './app.ts'
-import { loadWithVariables, type Variables } from './caller-variables.ts'
+import type { Variables } from './caller-variables.ts'
 import { planWithCamelKeys } from './camel-keys.ts'
 import { describeIgnoredKeys, describeIgnoredVariables } from './differences.ts'
 import { fileDefaultsVersionOf } from './own-settings.ts'
-import type { PlannedApp } from './planned-app.ts'
+import { loadWithVariables } from './load-file.ts'
+import type { Ecosystem, PlannedApp } from './planned-app.ts'
 
 export interface EcosystemOptions {
   /** All paths are absolute, with their links unresolved. */
@@ -32,13 +33,6 @@ export interface EcosystemOptions {
   readonly callerVariables?: Variables | undefined
   /** An agent rereads the file, so an app of `only` may have left it. */
   readonly isRunning?: boolean | undefined
-}
-
-export interface Ecosystem {
-  readonly apps: readonly PlannedApp[]
-  readonly warnings: readonly string[]
-  /** The environment after the evaluation, including what the file has set itself. */
-  readonly variables: NodeJS.ProcessEnv
 }
 
 /** Throws `UsageError` with the file's name. See `RecipeSource.read` for `relocate`. */

@@ -1,11 +1,14 @@
 import { fork } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
-import { messageOf, nodeClock, realPathOf, UsageError } from '@conclave/core'
+import { codeOf, messageOf, nodeClock, realPathOf, UsageError } from '@conclave/core'
 import { readTextFile } from '../../api/text-file.ts'
 import { builtModule } from '../../built-module.ts'
+import { changedVariables, type Variables } from './caller-variables.ts'
 import type { Evaluated, Evaluation } from './evaluate.ts'
 
 export const EVALUATION_TIMEOUT_MS = 30_000
+/** A shorter value, such as `1`, would match all over a message. */
+const MIN_HIDDEN_CHARS = 4
 
 export interface LoadedFile {
   readonly value: unknown
@@ -17,6 +20,41 @@ export interface LoadedFile {
 export interface Surroundings {
   readonly cwd: string
   readonly env: NodeJS.ProcessEnv
+}
+
+/** Like `loadFile`, with the variables of a caller on top of the agent's. */
+export async function loadWithVariables(
+  path: string,
+  { cwd, env }: Surroundings,
+  given: Variables,
+): Promise<LoadedFile> {
+  const changed = Object.entries(changedVariables(given, env))
+  if (changed.length === 0) return loadFile(path, { cwd, env })
+  const [loaded, alone] = await Promise.all([
+    loadFile(path, { cwd, env: { ...env, ...given } }).catch((error: unknown) => {
+      throw codeOf(error) === 'USAGE' ? new UsageError(withoutValues(messageOf(error), path, changed)) : error
+    }),
+    loadFile(path, { cwd, env }).catch(() => undefined),
+  ])
+  // dotenv skips a variable that the caller has set. The apps still need that variable, and the agent lacks it.
+  const skipped = changed.filter(([name]) => alone?.variables[name] !== undefined)
+  return { value: loaded.value, variables: { ...Object.fromEntries(skipped), ...loaded.variables } }
+}
+
+/** The file's own error message may quote a variable. */
+function withoutValues(
+  message: string,
+  path: string,
+  variables: readonly (readonly [string, string])[],
+): string {
+  const start = message.startsWith(path) ? path : ''
+  return (
+    start +
+    variables
+      .filter(([, value]) => value.length >= MIN_HIDDEN_CHARS)
+      .sort(([, a], [, b]) => b.length - a.length)
+      .reduce((text, [name, value]) => text.replaceAll(value, () => `$${name}`), message.slice(start.length))
+  )
 }
 
 /** Throws `UsageError` with the file's name. */

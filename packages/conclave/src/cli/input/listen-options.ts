@@ -1,16 +1,6 @@
-import type { StablePortOptions } from '@conclave/cluster'
-import { UsageError, type Endpoint } from '@conclave/core'
+import type { Endpoint } from '@conclave/core'
 import { InvalidArgumentError, type Command } from 'commander'
 import { positiveDuration, wholeNumber } from './quantities.ts'
-
-export interface ListenValues {
-  readonly listen?: Endpoint
-  readonly trustProxy?: boolean
-  readonly maxPending?: number
-  readonly maxConnections?: number
-  readonly idleTimeout?: number
-  readonly connectedPath?: string | false
-}
 
 export function addListenOptions(command: Command): Command {
   return command
@@ -41,28 +31,6 @@ export function addListenOptions(command: Command): Command {
       parsePath,
     )
     .option('--no-connected-path', 'reserve no such path, even with --defaults')
-}
-
-/** Throws `UsageError`. */
-export function stablePortOf(values: ListenValues, hasProgram: boolean): StablePortOptions | undefined {
-  const { listen, trustProxy, maxPending, maxConnections, idleTimeout } = values
-  const connectedPath = values.connectedPath || undefined
-  if (listen === undefined && (trustProxy ?? maxPending ?? maxConnections ?? idleTimeout) !== undefined)
-    throw new UsageError('--trust-proxy, --max-pending, --max-connections and --idle-timeout need --listen')
-  if (listen === undefined && connectedPath !== undefined)
-    throw new UsageError('--connected-path needs --listen')
-  if (listen !== undefined && !hasProgram)
-    throw new UsageError('--listen needs a program that serves HTTP, after --')
-  return (
-    listen && {
-      ...listen,
-      trustProxy,
-      maxPendingRequests: maxPending,
-      maxConnections,
-      idleTimeoutMs: idleTimeout,
-      connectedPath,
-    }
-  )
 }
 
 function parsePath(text: string): string {

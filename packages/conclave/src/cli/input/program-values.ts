@@ -1,11 +1,23 @@
-import { definedOf } from '@conclave/core'
+import type { StablePortOptions } from '@conclave/cluster'
+import { definedOf, UsageError, type Endpoint } from '@conclave/core'
 import type { LocalAgentOptions } from '../../api/local-cluster/local-cluster.ts'
-import type { NodeValues } from './node-options.ts'
-import { stablePortOf, type ListenValues } from './listen-options.ts'
+import type { PortRange } from '../../api/port-range.ts'
+
+interface ListenValues {
+  readonly listen?: Endpoint
+  readonly trustProxy?: boolean
+  readonly maxPending?: number
+  readonly maxConnections?: number
+  readonly idleTimeout?: number
+  readonly connectedPath?: string | false
+}
 
 /** The settings of one program, from the flags of `up` or from an ecosystem file. */
-export interface ProgramValues
-  extends ListenValues, Pick<NodeValues, 'port' | 'check' | 'checkInterval' | 'drainTimeout'> {
+export interface ProgramValues extends ListenValues {
+  readonly port?: PortRange
+  readonly check: readonly string[]
+  readonly checkInterval?: number
+  readonly drainTimeout?: number
   /** In megabytes. */
   readonly maxMemory?: number
   readonly startTimeout?: number
@@ -36,6 +48,28 @@ export function agentOptionsOf(
     checks: values.check,
     checkIntervalMs: values.checkInterval,
   }
+}
+
+/** Throws `UsageError`. */
+export function stablePortOf(values: ListenValues, hasProgram: boolean): StablePortOptions | undefined {
+  const { listen, trustProxy, maxPending, maxConnections, idleTimeout } = values
+  const connectedPath = values.connectedPath || undefined
+  if (listen === undefined && (trustProxy ?? maxPending ?? maxConnections ?? idleTimeout) !== undefined)
+    throw new UsageError('--trust-proxy, --max-pending, --max-connections and --idle-timeout need --listen')
+  if (listen === undefined && connectedPath !== undefined)
+    throw new UsageError('--connected-path needs --listen')
+  if (listen !== undefined && !hasProgram)
+    throw new UsageError('--listen needs a program that serves HTTP, after --')
+  return (
+    listen && {
+      ...listen,
+      trustProxy,
+      maxPendingRequests: maxPending,
+      maxConnections,
+      idleTimeoutMs: idleTimeout,
+      connectedPath,
+    }
+  )
 }
 
 /** A load balancer often calls the path of an HTTP check too. The root path is real traffic, even if the check uses it. */

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import { supervisorOf, type AgentSettings, type RecipeSource } from '@conclave/cluster'
-import { formatEndpoint, isLoopback, nodeClock, withFields, WorkingFolder } from '@conclave/core'
+import { formatEndpoint, nodeClock, withFields, WorkingFolder, type Logger } from '@conclave/core'
 import { portOpener } from '@conclave/supervisor'
 import {
   createLocalAgent,
@@ -8,27 +8,32 @@ import {
   startWithServer,
   type LocalCluster,
 } from '../../../api/local-cluster/local-cluster.ts'
-import { nodeLogger } from '../../../api/local-cluster/node-log.ts'
 import { CONNECT_VARIABLE } from '../../../api/settings.ts'
+import type { DaemonContext } from '../../agents/events.ts'
 import { FAILURE_LINES, type LocalPresence } from '../../agents/local-presence.ts'
 import type { ProgramOutput } from '../../agents/program-output.ts'
-import type { PlannedApp } from '../../ecosystem/planned-app.ts'
-import { ENDED_INPUT_ADVICE } from '../../ecosystem/differences.ts'
+import type { AppSettings, PlannedApp } from '../../ecosystem/planned-app.ts'
 import { withFixedSettings } from '../../ecosystem/file-changes.ts'
-import { verboseLogger } from '../../input/options.ts'
 import { agentOptionsOf } from '../../input/program-values.ts'
-import { say, sayAt } from '../../terminal/output.ts'
 import { count } from '../../../api/wording.ts'
 import { describeCollision } from './port-collision.ts'
-import { appWording, tellIfIdle, tellOfReplicas } from './tell-of-replicas.ts'
 import { untilReady, type NotReady } from './until-ready.ts'
-import type { UpContext } from './up-program.ts'
 import { sourcesOf, watchSources, type Sources } from './watch-sources.ts'
+
+/** For an app that has exited with code 0. Tools in watch mode do that at the end of their input. */
+const ENDED_INPUT_ADVICE =
+  'unlike pm2, Conclave ends standard input at once; if the app exits because of that, add conclave: { openStdin: true }'
 
 export interface AppParts {
   readonly connect: string
   readonly recipes: RecipeSource
   readonly presence: LocalPresence
+  readonly cluster: string
+  readonly clientConfig: string | undefined
+  readonly sessionTimeoutMs: number | undefined
+  readonly logger: Logger | undefined
+  /** Whether an app without a `watch` of its own follows its folder. */
+  readonly watchesAll: boolean
 }
 
 /** The agent of one app of an ecosystem file. */
@@ -36,11 +41,12 @@ export class AppRun {
   /** The app as it was last committed. */
   app: PlannedApp
   readonly local: LocalCluster
-  readonly #context: UpContext
+  readonly #context: DaemonContext
+  readonly #watchesAll: boolean
   readonly #output: ProgramOutput
   readonly #closed = new AbortController()
   /** The checks of each version of the app, so that a rollback can restore them at once. */
-  readonly #checks = new WeakMap<PlannedApp['settings'], AgentSettings['health']>()
+  readonly #checks = new WeakMap<AppSettings, AgentSettings['health']>()
   #watcher: AbortController | undefined
   #started: Promise<void> | undefined
   #startedAtMs = 0
@@ -48,22 +54,18 @@ export class AppRun {
   #portProblem: string | undefined
   #inputAdvice: string | undefined
 
-  private constructor(app: PlannedApp, local: LocalCluster, output: ProgramOutput, context: UpContext) {
+  private constructor(app: PlannedApp, local: LocalCluster, parts: AppParts, context: DaemonContext) {
     this.app = app
     this.local = local
-    this.#output = output
-    this.#context = { ...context, signal: AbortSignal.any([context.signal, this.#closed.signal]) }
+    this.#watchesAll = parts.watchesAll
+    this.#output = parts.presence.outputOf(app.name)
+    this.#context = { emit: context.emit, signal: AbortSignal.any([context.signal, this.#closed.signal]) }
   }
 
   /** Rejects with `UsageError`. */
-  static async create(
-    app: PlannedApp,
-    { connect, recipes, presence }: AppParts,
-    context: UpContext,
-  ): Promise<AppRun> {
+  static async create(app: PlannedApp, parts: AppParts, context: DaemonContext): Promise<AppRun> {
     const { name, settings, recipe } = app
-    const { cluster, clientConfig, sessionTimeout } = context.options
-    const { logger } = { ...nodeLogger(), ...verboseLogger(context.command) }
+    const { connect, recipes, presence, cluster, clientConfig, sessionTimeoutMs, logger } = parts
     const own = recipe.variables[CONNECT_VARIABLE]
     const output = presence.outputOf(name)
     const local = await createLocalAgent({
@@ -84,10 +86,10 @@ export class AppRun {
       connect: own?.includes('@') ? own : connect,
       cluster,
       clientConfig,
-      sessionTimeoutMs: sessionTimeout,
+      sessionTimeoutMs,
       logger: logger && withFields(logger, { program: name }),
     })
-    const run: AppRun = new AppRun(app, local, output, context)
+    const run: AppRun = new AppRun(app, local, parts, context)
     await run.#prepareChecks(app)
     output.watch(local.agent)
     return run
@@ -115,23 +117,18 @@ export class AppRun {
   async #start(): Promise<void> {
     const { name, recipe, settings } = this.app
     const { agent } = this.local
-    const { signal } = this.#context
+    const { emit, signal } = this.#context
     const { listen, logs } = settings
     this.#startedAtMs = nodeClock.wallMs()
     this.#output.configure(logs, recipe.folder)
-    tellOfReplicas(agent, appWording(name), signal)
+    emit({ type: 'appStarting', name, agent, signal })
     agent.on('exited', ({ code, problem }) => {
-      if (code === 0 && problem !== undefined && !signal.aborted) this.#warnOfEndedInput()
+      if (code === 0 && problem !== undefined && !signal.aborted) this.#reportEndedInput()
     })
     const sources = await this.#readSources()
     await startWithServer(this.local, own => agent.start(own), signal)
-    tellIfIdle(agent, name)
-    if (listen !== undefined && agent.size > 0 && this.#portProblem === undefined) {
-      const advice = isLoopback(listen.host)
-        ? `; to let other machines connect, give it conclave: { listen: '0.0.0.0:${listen.port}' }`
-        : ''
-      say(`${name} is at http://${formatEndpoint(listen)}${advice}`)
-    }
+    const isServing = agent.size > 0 && this.#portProblem === undefined
+    emit({ type: 'appStarted', name, agent, listen: isServing ? listen : undefined })
     this.#watch(sources)
   }
 
@@ -142,6 +139,7 @@ export class AppRun {
     const outcome = await untilReady(
       agent,
       this.#started!,
+      this.#context,
       settings.startTimeout,
       recipe.conventions.restartDelayMs,
     )
@@ -195,11 +193,11 @@ export class AppRun {
     return this.local.close()
   }
 
-  #warnOfEndedInput(): void {
+  #reportEndedInput(): void {
     const { name, recipe } = this.app
     if (this.#inputAdvice !== undefined || recipe.conventions.hasOpenInput) return
     this.#inputAdvice = ENDED_INPUT_ADVICE
-    sayAt('warn', `${name}: ${ENDED_INPUT_ADVICE}`)
+    this.#context.emit({ type: 'inputEnded', name, advice: ENDED_INPUT_ADVICE })
   }
 
   async #prepareChecks({ settings, recipe }: PlannedApp): Promise<void> {
@@ -220,7 +218,7 @@ export class AppRun {
 
   async #readSources(): Promise<Sources | undefined> {
     const { recipe, settings } = this.app
-    const { watch = this.#context.options.watch ? ['.'] : undefined, ignoreWatch } = settings
+    const { watch = this.#watchesAll ? ['.'] : undefined, ignoreWatch } = settings
     return watch && sourcesOf(recipe.command, recipe.folder, watch, ignoreWatch)
   }
 
@@ -228,14 +226,13 @@ export class AppRun {
     this.#watcher?.abort()
     if (sources === undefined) return
     this.#watcher = new AbortController()
-    void watchSources(
-      this.local.agent,
-      sources,
-      AbortSignal.any([this.#context.signal, this.#watcher.signal]),
-    )
+    void watchSources(this.local.agent, sources, {
+      ...this.#context,
+      signal: AbortSignal.any([this.#context.signal, this.#watcher.signal]),
+    })
   }
 }
 
-function optionsOf(settings: PlannedApp['settings']): ReturnType<typeof agentOptionsOf> {
+function optionsOf(settings: AppSettings): ReturnType<typeof agentOptionsOf> {
   return agentOptionsOf({ failOpen: true, rollback: true, ...settings }, true)
 }

@@ -1,9 +1,10 @@
 import { basename } from 'node:path'
-import { orAborted, UsageError, WorkingFolder } from '@conclave/core'
+import { orAborted, serveProbes, UsageError, WorkingFolder, type Probes } from '@conclave/core'
 import { Command, Option } from 'commander'
 import { Caller, detach } from '../../agents/detach.ts'
 import { TOKEN_VARIABLE } from '../../connecting/dashboard-access.ts'
-import { readEcosystem, type Ecosystem, type EcosystemOptions } from '../../ecosystem/ecosystem.ts'
+import { readEcosystem, type EcosystemOptions } from '../../ecosystem/ecosystem.ts'
+import type { Ecosystem } from '../../ecosystem/planned-app.ts'
 import { isEcosystemFile } from '../../ecosystem/file-name.ts'
 import { isOwnSetting } from '../../ecosystem/own-settings.ts'
 import { checkProgram } from '../../guard/check-program.ts'
@@ -17,10 +18,13 @@ import { list, positiveDuration } from '../../input/quantities.ts'
 import { atStart, fallBack, locateForRestarts, orLastGood } from '../../input/start-folder.ts'
 import { dashboardTrustOption } from '../../input/trust-option.ts'
 import { interruptSignal } from '../../interrupt.ts'
-import { addListenOptions, stablePortOf } from '../../input/listen-options.ts'
+import { addListenOptions } from '../../input/listen-options.ts'
+import { stablePortOf } from '../../input/program-values.ts'
 import { restartIfFrozen } from '../../systemd/restart-if-frozen.ts'
 import { takeStartReport } from '../../systemd/start-report.ts'
-import { serveAgentProbes, type ProbeSlot } from './probes.ts'
+import { sayAt } from '../../terminal/output.ts'
+import { onDaemonEvent } from './on-daemon-event.ts'
+import type { ProbeSlot } from './probes.ts'
 import { connectOf, withDefaults, type UpFlags, type UpOptions } from './up-options.ts'
 
 /** A program passes these to `joinCluster` itself. */
@@ -153,7 +157,7 @@ async function up(words: readonly string[], flags: UpFlags, command: Command): P
     isReady: () => !signal.aborted && probes.current.isReady(),
   })
   const onStarted = caller === undefined ? takeStartReport() : (isReady: boolean) => caller.release(isReady)
-  const context = { options, command, caller, onStarted, probes, signal }
+  const context = { options, command, caller, onStarted, probes, signal, emit: onDaemonEvent }
   if (options.name !== undefined) (await import('@conclave/cluster')).checkProgramName(options.name)
   if (file === undefined) return await (await import('./up-program.ts')).upProgram(words, context)
   const source = (): EcosystemOptions => ({
@@ -172,6 +176,17 @@ async function up(words: readonly string[], flags: UpFlags, command: Command): P
     import('./up-file.ts'),
   ])
   await upFile(ecosystem, source(), context)
+}
+
+/** Serves the probes for all nodes of this machine together. The agent restarts single nodes by itself. */
+async function serveAgentProbes(
+  { healthPort: port, healthHost, host }: UpOptions,
+  probes: Probes,
+): Promise<AsyncDisposable | undefined> {
+  if (port === undefined) return undefined
+  const { endpoint, close } = await serveProbes({ host: healthHost || host || '127.0.0.1', port }, probes)
+  sayAt('info', `The probes /livez and /readyz are on port ${endpoint.port}`, { ...endpoint })
+  return { [Symbol.asyncDispose]: close }
 }
 
 /** Falls back to the last good release if the file is broken, or names a missing program. */

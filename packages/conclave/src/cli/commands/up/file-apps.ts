@@ -19,7 +19,8 @@ import type {
 } from '../../ecosystem/apply-events.ts'
 import { ApplyMachine } from '../../ecosystem/apply-machine.ts'
 import type { Variables } from '../../ecosystem/caller-variables.ts'
-import { readEcosystem, type Ecosystem, type EcosystemOptions } from '../../ecosystem/ecosystem.ts'
+import { readEcosystem, type EcosystemOptions } from '../../ecosystem/ecosystem.ts'
+import type { Ecosystem } from '../../ecosystem/planned-app.ts'
 import type { PlannedApp } from '../../ecosystem/planned-app.ts'
 import {
   changesOf,

@@ -1,6 +1,6 @@
 import type { Agent } from '@conclave/cluster'
-import { messageOf, nodeClock, sleep } from '@conclave/core'
-import { say, warn } from '../../terminal/output.ts'
+import { nodeClock, sleep } from '@conclave/core'
+import type { DaemonContext } from '../../agents/events.ts'
 
 /** How long the report of a start waits for the dashboard's address. */
 const OBSERVER_TIMEOUT_MS = 10_000
@@ -19,15 +19,15 @@ export class Observer implements AsyncDisposable {
   /** `open` passes each part to `keep`. */
   constructor(
     agents: readonly Agent[],
-    signal: AbortSignal,
+    { emit, signal }: DaemonContext,
     open: (keep: (part: AsyncDisposable) => void) => Promise<void>,
   ) {
     const isOffline = agents.some(agent => agent.isOffline)
     const opening = Promise.all(agents.map(({ registered }) => registered)).then(async () => {
-      if (isOffline) say('The servers answer, so their plan applies from now on.')
+      if (isOffline) emit({ type: 'online' })
       await open(part => this.#parts.unshift(part)).catch((error: unknown) => {
         if (!isOffline || signal.aborted) throw error
-        warn(`the replicas keep running, but 'up' cannot show their cluster: ${messageOf(error)}`)
+        emit({ type: 'observerFailed', error })
       })
     })
     this.failed = new Promise((_resolve, reject) => {

@@ -1,8 +1,6 @@
 import type { ZooKeeper } from '@conclave/client'
 import type { Agent } from '@conclave/cluster'
-import { nodeClock, serveProbes, type Probes } from '@conclave/core'
-import type { NodeValues } from '../../input/node-options.ts'
-import { sayAt } from '../../terminal/output.ts'
+import { nodeClock, type Probes } from '@conclave/core'
 
 export type AgentProbes = Record<keyof Probes, () => boolean>
 
@@ -17,17 +15,6 @@ export function probesOfAll(all: readonly AgentProbes[]): AgentProbes {
     isLive: () => all.some(({ isLive }) => isLive()),
     isReady: () => all.some(({ isReady }) => isReady()),
   }
-}
-
-/** Serves the probes for all nodes of this machine together. The agent restarts single nodes by itself. */
-export async function serveAgentProbes(
-  { healthPort: port, healthHost, host }: NodeValues,
-  probes: Probes,
-): Promise<AsyncDisposable | undefined> {
-  if (port === undefined) return undefined
-  const { endpoint, close } = await serveProbes({ host: healthHost || host || '127.0.0.1', port }, probes)
-  sayAt('info', `The probes /livez and /readyz are on port ${endpoint.port}`, { ...endpoint })
-  return { [Symbol.asyncDispose]: close }
 }
 
 /**

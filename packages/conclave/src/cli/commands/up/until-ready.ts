@@ -1,6 +1,6 @@
 import { supervisorOf, type Agent, type AgentNode } from '@conclave/cluster'
 import { nodeClock, type Timer } from '@conclave/core'
-import { warn } from '../../terminal/output.ts'
+import type { DaemonContext } from '../../agents/events.ts'
 import { duration } from '../../../api/wording.ts'
 
 /** A start has failed when the replicas of one place have failed this often. */
@@ -28,6 +28,7 @@ export interface NotReady {
 export function untilReady(
   agent: Agent,
   started: Promise<unknown>,
+  { emit }: DaemonContext,
   startTimeoutMs: number = DEFAULT_START_TIMEOUT_MS,
   restartDelayMs: number = 0,
 ): Promise<NotReady | undefined> {
@@ -54,7 +55,7 @@ export function untilReady(
       const { fallback } = supervisorOf(agent).snapshot()
       if (fallback?.isExpected === false)
         return finish({ reason: fallback.description, isSlow: false, isFallback: true })
-      if (fallback !== undefined) warn(fallback.description)
+      if (fallback !== undefined) emit({ type: 'fallbackKept', description: fallback.description })
       finish()
     }
     const check = (): void => {

@@ -2,14 +2,16 @@ import { dirname } from 'node:path'
 import { withoutSecret } from '@conclave/client'
 import { ConclaveError, orAborted, UsageError, WorkingFolder } from '@conclave/core'
 import { localConnectOf } from '../../../api/local-cluster/local-cluster.ts'
-import { showNodeWarnings } from '../../../api/local-cluster/node-log.ts'
+import { nodeLogger, showNodeWarnings } from '../../../api/local-cluster/node-log.ts'
 import { checkedConnect, CONNECT_VARIABLE } from '../../../api/settings.ts'
 import { lastingDataFolder } from '../../agents/lasting-data-folder.ts'
 import { LocalPresence } from '../../agents/local-presence.ts'
 import { areSameServers, serversNameOf } from '../../agents/servers-name.ts'
 import { explainConnecting } from '../../connecting/explain-connecting.ts'
-import type { Ecosystem, EcosystemOptions } from '../../ecosystem/ecosystem.ts'
+import type { EcosystemOptions } from '../../ecosystem/ecosystem.ts'
+import type { Ecosystem } from '../../ecosystem/planned-app.ts'
 import { connectionOf } from '../../input/connection-options.ts'
+import { verboseLogger } from '../../input/options.ts'
 import { startProblem } from '../../input/start-folder.ts'
 import { aborted } from '../../interrupt.ts'
 import { say, sayAt, warn } from '../../terminal/output.ts'
@@ -38,18 +40,21 @@ export async function upFile(
   const connect = connectOfFile(ecosystem, source, context)
   for (const warning of ecosystem.warnings) warn(warning)
   showNodeWarnings('warn')
-  await using presence = await LocalPresence.open({
-    programs: apps.map(({ name }) => name),
-    alias: options.name,
-    file,
-    folders: foldersOf(source, apps),
-    connect,
-    cluster: options.cluster,
-    clientConfig: options.clientConfig && new WorkingFolder().locate(options.clientConfig),
-    log: caller?.log,
-    onOutput: caller?.onOutput,
-    isExclusive: true,
-  })
+  await using presence = await LocalPresence.open(
+    {
+      programs: apps.map(({ name }) => name),
+      alias: options.name,
+      file,
+      folders: foldersOf(source, apps),
+      connect,
+      cluster: options.cluster,
+      clientConfig: options.clientConfig && new WorkingFolder().locate(options.clientConfig),
+      log: caller?.log,
+      onOutput: caller?.onOutput,
+      isExclusive: true,
+    },
+    context,
+  )
   if (caller === undefined) warnOfUnusedTimestamps(ecosystem)
   await using fileApps = new FileApps({
     source,
@@ -57,7 +62,21 @@ export async function upFile(
     presence,
     warnings: ecosystem.warnings,
     startProblem: startProblem(),
-    createRun: (app, recipes) => AppRun.create(app, { connect, recipes, presence }, context),
+    createRun: (app, recipes) =>
+      AppRun.create(
+        app,
+        {
+          connect,
+          recipes,
+          presence,
+          cluster: options.cluster,
+          clientConfig: options.clientConfig,
+          sessionTimeoutMs: options.sessionTimeout,
+          logger: { ...nodeLogger(), ...verboseLogger(context.command) }.logger,
+          watchesAll: options.watch === true,
+        },
+        context,
+      ),
     onEvent: ({ type, message }) => (type === 'failure' ? sayAt('error', message) : say(message)),
   })
   const runs = await fileApps.add(apps)
@@ -81,7 +100,7 @@ export async function upFile(
   const agents = runs.map(run => run.local.agent)
   // Offline, an app may fail only because it needs the servers.
   const mayGiveUp = !agents.some(({ isOffline }) => isOffline)
-  await using observer = new Observer(agents, signal, async keep => {
+  await using observer = new Observer(agents, context, async keep => {
     const cluster = await observeCluster(local, context)
     keep(cluster)
     const probes = new WeakMap<object, AgentProbes>()

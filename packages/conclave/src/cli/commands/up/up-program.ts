@@ -13,6 +13,7 @@ import {
 import { nodeLogger, showNodeWarnings } from '../../../api/local-cluster/node-log.ts'
 import { startUntilUp } from '../../../api/local-cluster/start-until-up.ts'
 import type { Caller } from '../../agents/detach.ts'
+import type { DaemonContext } from '../../agents/events.ts'
 import { LocalPresence } from '../../agents/local-presence.ts'
 import { tellDashboard, tokensOfEnvironment } from '../../connecting/dashboard-access.ts'
 import { explainConnecting } from '../../connecting/explain-connecting.ts'
@@ -38,7 +39,7 @@ import { warnOfTarget } from './warn-of-target.ts'
 import { sourcesOf, watchSources } from './watch-sources.ts'
 import { loadTaskFiles, watchTasks } from './watch-tasks.ts'
 
-export interface UpContext {
+export interface UpContext extends DaemonContext {
   readonly options: UpOptions
   readonly command: Command
   /** Set in a detached agent. */
@@ -46,7 +47,6 @@ export interface UpContext {
   /** Set if `--detach` or `--systemd` may be waiting for the outcome of the start. */
   readonly onStarted: ReportStart | undefined
   readonly probes: ProbeSlot
-  readonly signal: AbortSignal
 }
 
 /** Runs one program, or without one the nodes of task modules, until the signal aborts. */
@@ -62,16 +62,19 @@ export async function upProgram(program: readonly string[], context: UpContext):
   const sources = hasProgram && options.watch === true ? await sourcesOf(program, folder.path) : undefined
   showNodeWarnings('warn')
   if (hasProgram) warnOfReplacedPort(options)
-  await using presence = await LocalPresence.open({
-    programs: name === undefined ? [] : [name],
-    folders: [folder.path],
-    connect: localConnectOf({ ...options, connect }),
-    cluster: options.cluster,
-    clientConfig: options.clientConfig && folder.locate(options.clientConfig),
-    log: caller?.log,
-    onOutput: caller?.onOutput,
-    isExclusive: caller !== undefined,
-  })
+  await using presence = await LocalPresence.open(
+    {
+      programs: name === undefined ? [] : [name],
+      folders: [folder.path],
+      connect: localConnectOf({ ...options, connect }),
+      cluster: options.cluster,
+      clientConfig: options.clientConfig && folder.locate(options.clientConfig),
+      log: caller?.log,
+      onOutput: caller?.onOutput,
+      isExclusive: caller !== undefined,
+    },
+    context,
+  )
   await using local = await createLocalAgent({
     ...options,
     ...agentOptionsOf(options, hasProgram),
@@ -98,7 +101,7 @@ export async function upProgram(program: readonly string[], context: UpContext):
     startWithServer(local, own => startUntilUp(agent, own, onSlowStart, noun), signal),
   )
   const showFailure = (): void => void (name !== undefined && caller?.showOutput(presence.failureOf(name)))
-  const readiness = onStarted && untilReady(agent, starting, options.startTimeout)
+  const readiness = onStarted && untilReady(agent, starting, context, options.startTimeout)
   const giveUp = ({ reason, isFallback }: NotReady): void => {
     sayAt('error', `conclave: ${name ?? 'the program'}${isFallback ? '' : ' has not started'}: ${reason}`)
     showFailure()
@@ -113,7 +116,7 @@ export async function upProgram(program: readonly string[], context: UpContext):
   tellOfReplicas(agent, hasProgram || usesNames ? programWording(name, usesNames) : NODE_WORDING, signal)
   tellIfIdle(agent, name)
   if (listen !== undefined) say(`The program is at http://${formatEndpoint(listen)}`)
-  await using observer = new Observer([agent], signal, async keep => {
+  await using observer = new Observer([agent], context, async keep => {
     const cluster = await observeCluster(local, context)
     keep(cluster)
     context.probes.current = probesOf(agent, cluster.zk, options.startTimeout)
@@ -127,8 +130,8 @@ export async function upProgram(program: readonly string[], context: UpContext):
     outcome === undefined ? onStarted!(true) : outcome.isSlow || giveUp(outcome),
   )
   const run = (): Promise<void> => {
-    if (sources !== undefined) return watchSources(agent, sources, signal)
-    return options.watch === true ? watchTasks(agent, { modules: tasks, running }, signal) : aborted(signal)
+    if (sources !== undefined) return watchSources(agent, sources, context)
+    return options.watch === true ? watchTasks(agent, { modules: tasks, running }, context) : aborted(signal)
   }
   await Promise.race([run(), observer.failed])
 }

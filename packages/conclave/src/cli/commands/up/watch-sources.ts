@@ -4,8 +4,8 @@
 import { readdir, stat } from 'node:fs/promises'
 import { join, relative, resolve, sep } from 'node:path'
 import type { Agent } from '@conclave/cluster'
-import { messageOf, movePath, nodeClock, realPathOf, sleep } from '@conclave/core'
-import { say, sayAt } from '../../terminal/output.ts'
+import { movePath, nodeClock, realPathOf, sleep } from '@conclave/core'
+import type { DaemonContext } from '../../agents/events.ts'
 
 /** No data formats: a program that writes such a file would restart itself for ever. */
 const SOURCE = /\.([cm]?[jt]sx?|py|rb|php|pl|lua|sh|go|rs|java|jar|kt|cs|exs?)$|^package\.json$/
@@ -77,7 +77,7 @@ async function sourcesBelow(folder: string, isIgnored: (path: string) => boolean
 export async function watchSources(
   agent: Pick<Agent, 'restart'>,
   { version, readVersion }: Sources,
-  signal: AbortSignal,
+  { emit, signal }: DaemonContext,
 ): Promise<void> {
   let previous = version
   while (!signal.aborted) {
@@ -87,9 +87,9 @@ export async function watchSources(
     // An editor or a compiler writes several files for one change.
     if (present !== version && present === previous) {
       version = present
-      say('The program has changed, so its replicas restart')
+      emit({ type: 'codeChanged', kind: 'program' })
       await agent.restart({ trialMs: TRIAL_MS, signal }).catch((error: unknown) => {
-        if (!signal.aborted) sayAt('error', `The other replicas keep their code: ${messageOf(error)}`)
+        if (!signal.aborted) emit({ type: 'codeRejected', kind: 'program', error })
       })
     }
     previous = present

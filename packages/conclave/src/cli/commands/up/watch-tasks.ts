@@ -1,9 +1,9 @@
 import { watch, type FSWatcher } from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { Agent } from '@conclave/cluster'
-import { deferred, messageOf, nodeClock, orAborted, sleep } from '@conclave/core'
+import { deferred, nodeClock, orAborted, sleep } from '@conclave/core'
 import { loadTaskModule } from '../../input/load-module.ts'
-import { say, sayAt } from '../../terminal/output.ts'
+import type { DaemonContext } from '../../agents/events.ts'
 
 /** An editor or a compiler writes several files for one change. */
 const QUIET_MS = 100
@@ -27,7 +27,7 @@ export async function loadTaskFiles(modules: readonly URL[], signal: AbortSignal
 export async function watchTasks(
   agent: Pick<Agent, 'restart'>,
   { modules, running }: { readonly modules: readonly URL[]; readonly running: TaskFiles },
-  signal: AbortSignal,
+  { emit, signal }: DaemonContext,
 ): Promise<void> {
   let changed = deferred<void>()
   let isBroken = false
@@ -56,14 +56,14 @@ export async function watchTasks(
         for (const path of loaded.paths) follow(dirname(path))
         ;[running, isBroken] = [loaded, false]
         if (isNew) {
-          say('The tasks have changed, so the nodes restart')
+          emit({ type: 'codeChanged', kind: 'tasks' })
           // The code has loaded once, so it needs no trial.
           await agent.restart({ trialMs: 0, signal })
         }
       } catch (error) {
         if (signal.aborted) return
         isBroken = true
-        sayAt('error', `The nodes keep their code: ${messageOf(error)}`)
+        emit({ type: 'codeRejected', kind: 'tasks', error })
       }
       await orAborted(changed.promise, signal)
       await sleep(nodeClock, QUIET_MS, signal)
