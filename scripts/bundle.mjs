@@ -4,9 +4,10 @@
 // - `packages/server/dist/program/bin.cjs` is the server. It is CommonJS, which Node.js starts 15 ms faster. The thread of
 //   the log has its own file.
 // - `packages/conclave/dist/program` contains the command line and the programs that it starts. They import the other packages.
-//   Only `daily.cjs` contains them: see `cli/cached-program.ts`.
+//   Only `daily.cjs` contains them: see `packages/cli/src/cached-program.ts`.
 // - `dist/bundle.js` of each package is what `import` loads. Its source map leads to the sources. Further entry
 //   points have `dist/bundle-<topic>.js`. They share chunks, so that each class exists once.
+// - The bundles of `conclave` contain the modules of the private packages `host` and `cli`, which have no bundles.
 // - `packages/gateway/dist/page` is the dashboard.
 
 import {
@@ -21,7 +22,8 @@ import {
 import { basename, dirname, join, relative, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
-import { manifestOf, WORKSPACES } from './workspaces.mjs'
+import { workspaceFile } from './assemble/specifiers.mjs'
+import { CONTAINED, manifestOf, WORKSPACES } from './workspaces.mjs'
 
 const packages = fileURLToPath(new URL('../packages', import.meta.url))
 const server = join(packages, 'server', 'dist')
@@ -42,6 +44,15 @@ const commonJs = {
   format: 'cjs',
   define: { 'import.meta.url': 'moduleUrl' },
   banner: { js: "'use strict'\nconst moduleUrl = require('node:url').pathToFileURL(__filename).href;" },
+}
+
+/** Bundles the modules of the private packages one by one, so that each chunk has only what its importers need. */
+const containedModules = {
+  name: 'contained-modules',
+  setup: ({ onResolve }) =>
+    onResolve({ filter: new RegExp(`^@conclave/(${CONTAINED.join('|')})/`) }, ({ path }) => ({
+      path: join(packages, workspaceFile(path)),
+    })),
 }
 
 /** The packages that the daily commands usually load. */
@@ -82,24 +93,24 @@ const PROGRAMS = new Map([
     [
       {
         entryPoints: [
-          'bin.js',
-          'api/local-cluster/node-main.js',
-          'cli/ecosystem/evaluate.js',
-          'cli/guard/guard.js',
+          'conclave/dist/bin.js',
+          'conclave/dist/api/local-cluster/node-main.js',
+          'conclave/dist/cli/ecosystem/evaluate.js',
+          'conclave/dist/cli/guard/guard.js',
           // The system tests call `main` many times in one process.
-          'cli/main.js',
-          'lessons/crowd.js',
-          'lessons/discovery/lesson-instance.js',
-        ].map(name => join(conclave, name)),
+          'conclave/dist/cli/main.js',
+          'conclave/dist/lessons/crowd.js',
+          'conclave/dist/lessons/discovery/lesson-instance.js',
+        ].map(path => join(packages, path)),
         entryNames: '[name]',
         outdir: join(conclave, 'program'),
         format: 'esm',
         splitting: true,
         packages: 'external',
-        plugins: [originalUrls(join(conclave, 'program'))],
+        plugins: [containedModules, originalUrls(join(conclave, 'program'))],
       },
       {
-        entryPoints: [join(conclave, 'cli', 'run.js')],
+        entryPoints: [join(packages, 'conclave/dist/cli/run.js')],
         outfile: join(conclave, 'program', 'daily.cjs'),
         ...commonJs,
         minify: true,
@@ -108,7 +119,7 @@ const PROGRAMS = new Map([
         supported: { 'dynamic-import': false },
         // No daily command reaches the code that uses the rest of `import.meta`.
         logOverride: { 'empty-import-meta': 'silent' },
-        plugins: [onlyDailyPackages, originalUrls(join(conclave, 'program'))],
+        plugins: [containedModules, onlyDailyPackages, originalUrls(join(conclave, 'program'))],
       },
     ],
   ],
@@ -145,7 +156,7 @@ function libraryBuild(name) {
     sourcemap: true,
     sourcesContent: false,
     banner: { js: DISPOSE_SYMBOLS },
-    plugins: [originalUrls(dist)],
+    plugins: [containedModules, originalUrls(dist)],
   }
 }
 

@@ -11,8 +11,9 @@ import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { assemble } from './assemble.mjs'
 import { provideJars, stageJars } from './jars.mjs'
+import { replaceSpecifiers, specifierOf, workspaceFile } from './assemble/specifiers.mjs'
 import { copyManual } from './manual.mjs'
-import { manifestOf, releasedFiles, root, WORKSPACES } from './workspaces.mjs'
+import { CONTAINED, manifestOf, releasedFiles, root, WORKSPACES } from './workspaces.mjs'
 
 /** These fields of the manifest serve only a clone. */
 const DEVELOPMENT_FIELDS = ['private', 'workspaces', 'scripts', 'devDependencies', 'allowScripts']
@@ -27,8 +28,11 @@ const staging = mkdtempSync(join(tmpdir(), 'conclave-pack-'))
 try {
   pack([await stageWhole()], release)
   if (values['no-parts'] !== true) {
-    pack(WORKSPACES.filter(name => name !== 'conclave').map(stageWorkspace), release)
-    pack([stageWorkspace('conclave')], join(release, 'on-parts'))
+    pack(
+      WORKSPACES.filter(name => name !== 'conclave').map(name => copyWorkspace(name, join(staging, name))),
+      release,
+    )
+    pack([stageOnParts()], join(release, 'on-parts'))
     await packJars()
   }
   console.log(join(release, `conclave-${manifestOf('conclave').version}.tgz`))
@@ -47,7 +51,7 @@ async function stageWhole() {
   copyManual(folder)
   const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
   for (const field of DEVELOPMENT_FIELDS) delete manifest[field]
-  writeFileSync(join(folder, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`)
+  writeManifest(folder, manifest)
   return folder
 }
 
@@ -60,8 +64,45 @@ async function packJars() {
   console.error(`Three hubs also need ${tarball}.`)
 }
 
-function stageWorkspace(name) {
-  const folder = join(staging, name)
+/** The variant of `conclave` that imports the installed workspaces. Its `lib` has the private workspaces beside its own. */
+function stageOnParts() {
+  const folder = join(staging, 'on-parts')
+  const names = ['conclave', ...CONTAINED]
+  const isContained = specifier => CONTAINED.includes(/^@conclave\/([^/]+)/.exec(specifier)?.[1])
+  for (const name of names) {
+    copyWorkspace(name, join(folder, 'lib', name))
+    for (const file of releasedFiles(name).filter(each => /\.[jt]s$/.test(each))) {
+      const condition = file.startsWith('src/')
+        ? '@conclave/source'
+        : file.endsWith('.ts')
+          ? 'types'
+          : 'default'
+      const relative = specifier =>
+        isContained(specifier)
+          ? specifierOf(workspaceFile(specifier, condition), `${name}/${file}`)
+          : specifier
+      const path = join(folder, 'lib', name, file)
+      writeFileSync(path, replaceSpecifiers(readFileSync(path, 'utf8'), relative))
+    }
+  }
+  for (const file of ['bin', 'LICENSE']) cpSync(join(root, file), join(folder, file), { recursive: true })
+  cpSync(join(root, 'packages/conclave/README.md'), join(folder, 'README.md'))
+  const manifest = manifestOf('conclave')
+  const dependencies = names.flatMap(name => Object.entries(manifestOf(name).dependencies))
+  writeManifest(folder, {
+    ...manifest,
+    exports: JSON.parse(JSON.stringify(manifest.exports).replaceAll(':"./', ':"./lib/conclave/')),
+    files: ['bin', 'lib'],
+    dependencies: Object.fromEntries(dependencies.filter(([name]) => !isContained(name))),
+  })
+  return folder
+}
+
+function writeManifest(folder, manifest) {
+  writeFileSync(join(folder, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`)
+}
+
+function copyWorkspace(name, folder) {
   for (const file of ['package.json', ...releasedFiles(name)]) {
     cpSync(join(root, 'packages', name, file), join(folder, file))
   }

@@ -11,6 +11,9 @@ export const WORKSPACES = readdirSync(join(root, 'packages')).filter(
   name => manifestOf(name).private !== true,
 )
 
+/** The private workspaces that `conclave` contains. Its bundles have their code, and its tarballs have their files. */
+export const CONTAINED = ['host', 'cli']
+
 export function manifestOf(name) {
   return JSON.parse(readFileSync(join(root, 'packages', name, 'package.json'), 'utf8'))
 }

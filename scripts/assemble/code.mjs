@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
-import { manifestOf, releasedFiles, root, WORKSPACES } from '../workspaces.mjs'
+import { CONTAINED, manifestOf, releasedFiles, root, WORKSPACES } from '../workspaces.mjs'
 import { replaceSpecifiers, specifierOf, workspaceFile } from './specifiers.mjs'
 
 /** Conclave starts these modules by their paths, so no import leads to them. */
@@ -61,7 +61,7 @@ export function dataFiles() {
 
 /** The command line and the gateway read their version here. */
 export function manifests() {
-  return WORKSPACES.map(name => {
+  return [...WORKSPACES, ...CONTAINED].map(name => {
     const { version, type, sideEffects } = manifestOf(name)
     return [`${name}/package.json`, `${JSON.stringify({ version, type, sideEffects }, null, 2)}\n`]
   })

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-import { isDailyCommand, loadCachedProgram } from './cli/cached-program.ts'
+import { isDailyCommand, loadCachedProgram } from '@conclave/cli/cached-program'
 
 const { run } = isDailyCommand(process.argv.slice(2))
   ? loadCachedProgram(process.argv[2]!)

@@ -10,7 +10,7 @@ import {
   type Logger,
 } from '@conclave/core'
 import { defaultDataFolder, defaultStoreOf, EmbeddedEngine } from '@conclave/launcher'
-import { builtModule } from '../built-module.ts'
+import { builtModule } from '@conclave/host/base/built-module'
 import { cron as parseCron } from './cron.ts'
 import { applyDefaults, passDefaultsOn, type DefaultsOptions } from './defaults/apply-defaults.ts'
 import { existingTaskModule, threadImportsFor } from './modules/thread-imports.ts'

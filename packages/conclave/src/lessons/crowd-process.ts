@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { ConclaveError, deferred } from '@conclave/core'
 import type { ElectionView } from '@conclave/gateway'
-import { builtModule } from '../built-module.ts'
+import { builtProgram } from '@conclave/host/base/built-module'
 import type { CrowdSettings } from './crowd.ts'
 
 /** Runs the program `crowd.ts`. */
@@ -15,7 +15,7 @@ export class CrowdProcess {
 
   /** Calls `onChange` at each new state, and when the process has ended. */
   constructor(settings: CrowdSettings, onChange: () => void) {
-    this.#child = fork(fileURLToPath(builtModule('program/crowd')), [JSON.stringify(settings)], {
+    this.#child = fork(fileURLToPath(builtProgram('crowd')), [JSON.stringify(settings)], {
       stdio: ['ignore', process.stderr.fd, process.stderr.fd, 'ipc'],
     })
     this.#child.on('message', view => {

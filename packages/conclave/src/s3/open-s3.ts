@@ -1,5 +1,5 @@
 import type { OpenS3 } from '@conclave/cluster'
-import { builtModule } from '../built-module.ts'
+import { builtModule } from '@conclave/host/base/built-module'
 import { S3Store } from './s3-store.ts'
 
 /** Lets the package `cluster` use stores on S3. */

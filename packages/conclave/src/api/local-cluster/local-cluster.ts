@@ -16,7 +16,7 @@ import { checkServerFolder, EmbeddedEngine } from '@conclave/launcher'
 import { readClientConfig } from '../client-config.ts'
 import { resolveTarget } from '../connect.ts'
 import { applyDefaults, type DefaultsOptions } from '../defaults/apply-defaults.ts'
-import { builtModule } from '../../built-module.ts'
+import { builtProgram } from '@conclave/host/base/built-module'
 import { checkOfCopy } from '../parse-check.ts'
 import { startUntilUp } from './start-until-up.ts'
 import { checkPortRange } from '../port-range.ts'
@@ -260,7 +260,7 @@ export async function createLocalAgent(options: LocalAgentOptions): Promise<Loca
   const program =
     command === undefined
       ? {
-          program: fileURLToPath(builtModule('program/node-main')),
+          program: fileURLToPath(builtProgram('node-main')),
           args: [JSON.stringify(nodeArguments)],
           graceMs: drainTimeoutMs + STOP_MS,
         }

@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs'
-import { builtModule } from '../../built-module.ts'
+import { builtModule } from '@conclave/host/base/built-module'
 
 /**
  * Programs name the built module, as in `new URL('./tasks.js', import.meta.url)`. When they run from their sources, under

@@ -2,7 +2,7 @@ import { fork } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { codeOf, messageOf, nodeClock, realPathOf, UsageError } from '@conclave/core'
 import { readTextFile } from '../../api/text-file.ts'
-import { builtModule } from '../../built-module.ts'
+import { builtProgram } from '@conclave/host/base/built-module'
 import { changedVariables, type Variables } from './caller-variables.ts'
 import type { Evaluated, Evaluation } from './evaluate.ts'
 
@@ -81,7 +81,7 @@ async function parseYaml(path: string, text: string): Promise<unknown> {
 }
 
 async function evaluate(name: string, request: Evaluation, { cwd, env }: Surroundings): Promise<LoadedFile> {
-  const child = fork(fileURLToPath(builtModule('program/evaluate')), {
+  const child = fork(fileURLToPath(builtProgram('evaluate')), {
     cwd,
     env,
     execArgv: [],

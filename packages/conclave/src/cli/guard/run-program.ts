@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url'
 import type { ZooKeeper } from '@conclave/client'
 import { deferred, messageOf, processGroups } from '@conclave/core'
 import type { Lease } from '@conclave/recipes'
-import { builtModule } from '../../built-module.ts'
+import { builtProgram } from '@conclave/host/base/built-module'
 import { Exit, ExitCode } from '../exit.ts'
 import { sayAt } from '../terminal/output.ts'
 import { systemMs, type GuardSettings, type GuardMessage, type LeaseMessage } from './messages.ts'
@@ -101,7 +101,7 @@ export async function runProgram(zk: ZooKeeper, lease: Lease, options: ProgramOp
 }
 
 function startGuard(lease: Lease, { program, env }: ProgramOptions, settings: GuardSettings): ChildProcess {
-  const path = fileURLToPath(builtModule('program/guard'))
+  const path = fileURLToPath(builtProgram('guard'))
   return processGroups().open(({ detached }) =>
     spawn(process.execPath, [path, JSON.stringify(settings), ...program], {
       stdio: ['inherit', 'inherit', 'inherit', 'ipc'],

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { ConclaveError, deferred } from '@conclave/core'
 import type { DiscoveryView } from '@conclave/gateway'
-import { builtModule } from '../../built-module.ts'
+import { builtProgram } from '@conclave/host/base/built-module'
 import type { InstanceSettings } from './lesson-instance.ts'
 
 /** Runs the program `lesson-instance.ts`. */
@@ -16,7 +16,7 @@ export class InstanceProcess {
 
   constructor(settings: InstanceSettings, onChange: () => void) {
     this.id = settings.id
-    this.#child = fork(fileURLToPath(builtModule('program/lesson-instance')), [JSON.stringify(settings)], {
+    this.#child = fork(fileURLToPath(builtProgram('lesson-instance')), [JSON.stringify(settings)], {
       stdio: ['ignore', process.stderr.fd, process.stderr.fd, 'ipc'],
     })
     this.#child.once('message', url => {

@@ -37,7 +37,7 @@ export function isDailyCommand([command = '', ...args]: readonly string[]): bool
 }
 
 export function loadCachedProgram(command: string): { readonly run: () => Promise<void> } {
-  const filename = fileURLToPath(new URL('../../dist/program/daily.cjs', import.meta.url))
+  const filename = fileURLToPath(new URL('../../conclave/dist/program/daily.cjs', import.meta.url))
   // The installed package has the file compressed, which saves 2 MB.
   const isCompressed = !existsSync(filename)
   const stored = readFileSync(isCompressed ? `${filename}.gz` : filename)
