@@ -32,6 +32,8 @@ export type DaemonEvent =
     }
   /** A replica has exited with code 0, possibly because its standard input has ended. */
   | { readonly type: 'inputEnded'; readonly name: string; readonly advice: string }
+  /** What applying an edited file has done. A caller on this host gets the same sentences. */
+  | { readonly type: 'appEnded' | 'rolledBack' | 'applyFailed'; readonly description: string }
   /** `--watch` restarts the replicas of a program, or the nodes of task modules. */
   | { readonly type: 'codeChanged'; readonly kind: 'program' | 'tasks' }
   | { readonly type: 'codeRejected'; readonly kind: 'program' | 'tasks'; readonly error: unknown }

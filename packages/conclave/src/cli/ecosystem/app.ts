@@ -7,7 +7,6 @@ import { definedOf, expandHome, isRecord, parseWholeNumber } from '@conclave/cor
 import type { Option } from 'commander'
 import type { DefaultsVersion } from '../../api/defaults/versions.ts'
 import { defaultValuesOf, type DefaultValues } from '../input/default-flags.ts'
-import type { ProgramValues } from '../input/program-values.ts'
 import { OPERATOR_VARIABLES } from '../input/operator-variables.ts'
 import { commandOf, type AppCommand } from './app-command.ts'
 import { Fields } from './app-fields.ts'

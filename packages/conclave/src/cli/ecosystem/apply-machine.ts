@@ -1,4 +1,4 @@
-// Decides which agents end, start and return while an edited ecosystem file is applied. `up/file-apps.ts` is its shell.
+// Decides which agents end, start and return while an edited ecosystem file is applied. `file-apps.ts` is its shell.
 //
 // An apply has three steps: it starts the apps that need a new agent, lets the other apps restart, and prunes. An app that must
 // end early, because it needs a new agent or another app needs its port, returns if the apply fails. A committed restart is final.

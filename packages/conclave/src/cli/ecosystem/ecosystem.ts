@@ -14,7 +14,7 @@ import { planWithCamelKeys } from './camel-keys.ts'
 import { describeIgnoredKeys, describeIgnoredVariables } from './differences.ts'
 import { fileDefaultsVersionOf } from './own-settings.ts'
 import { loadWithVariables } from './load-file.ts'
-import type { Ecosystem, PlannedApp } from './planned-app.ts'
+import type { Ecosystem } from './planned-app.ts'
 
 export interface EcosystemOptions {
   /** All paths are absolute, with their links unresolved. */

@@ -6,6 +6,7 @@ import { basename, dirname } from 'node:path'
 import type { ApplyOrder, Recipe, RecipeSource } from '@conclave/cluster'
 import { codeOf, deferred, forShell, messageOf, UsageError, type Deferred } from '@conclave/core'
 import { CONNECT_VARIABLE } from '../../../api/settings.ts'
+import type { DaemonContext } from '../../agents/events.ts'
 import type { LocalPresence } from '../../agents/local-presence.ts'
 import { areSameServers, serversNameOf } from '../../agents/servers-name.ts'
 import type {
@@ -19,7 +20,6 @@ import type {
 } from '../../ecosystem/apply-events.ts'
 import { ApplyMachine } from '../../ecosystem/apply-machine.ts'
 import type { Variables } from '../../ecosystem/caller-variables.ts'
-import { readEcosystem, type EcosystemOptions } from '../../ecosystem/ecosystem.ts'
 import type { Ecosystem } from '../../ecosystem/planned-app.ts'
 import type { PlannedApp } from '../../ecosystem/planned-app.ts'
 import {
@@ -32,8 +32,18 @@ import type { AppRun } from './app-run.ts'
 import { describeEnded, describeRemoved, outcomeOf } from './file-outcome.ts'
 import { watchTrial } from './trial-replicas.ts'
 
+/** Both paths are absolute, with their links unresolved. */
+export interface FileSource {
+  readonly file: string
+  /** The folder in which `up` runs. */
+  readonly folder: string
+  readonly environment: string | undefined
+}
+
 export interface FileParts {
-  readonly source: EcosystemOptions
+  readonly source: FileSource
+  /** Evaluates the file again. Rejects with `UsageError`. */
+  readonly read: (callerVariables: Variables, relocate?: ReadOptions['relocate']) => Promise<Ecosystem>
   readonly connect: string
   readonly presence: LocalPresence
   /** The warnings that `up` has printed. */
@@ -42,14 +52,8 @@ export interface FileParts {
   readonly startProblem: string | undefined
   /** Creates the agent of an app, without starting it. Rejects with `UsageError`. */
   readonly createRun: (app: PlannedApp, recipes: RecipeSource) => Promise<AppRun>
-  readonly onEvent: (event: FileEvent) => void
+  readonly emit: DaemonContext['emit']
 }
-
-/** What the agent's log should say. */
-export type FileEvent =
-  | { readonly type: 'appEnded'; readonly name: string; readonly message: string }
-  | { readonly type: 'rolledBack'; readonly message: string }
-  | { readonly type: 'failure'; readonly message: string }
 
 type ReadOptions = Parameters<RecipeSource['read']>[0]
 
@@ -87,11 +91,6 @@ export class FileApps implements AsyncDisposable {
   /** The command that applies the file. */
   get command(): string {
     return `conclave restart ${forShell(basename(this.parts.source.file))}`
-  }
-
-  /** Rejects with `UsageError`. */
-  read(callerVariables: Variables, relocate?: ReadOptions['relocate']): Promise<Ecosystem> {
-    return readEcosystem({ ...this.parts.source, callerVariables, isRunning: true }, relocate)
   }
 
   /** Creates the first agents, without starting them. Rejects with `UsageError`. */
@@ -169,7 +168,7 @@ export class FileApps implements AsyncDisposable {
   /** Never rejects, because the machine waits for the verdicts. */
   async #replace(end: readonly string[], launch: readonly PlannedApp[]): Promise<readonly Verdict[]> {
     const onError = (error: unknown): void =>
-      this.parts.onEvent({ type: 'failure', message: messageOf(error) })
+      this.parts.emit({ type: 'applyFailed', description: messageOf(error) })
     await Promise.all(end.map(name => this.#runs.get(name)!.close().catch(onError)))
     const created = await Promise.allSettled(launch.map(app => this.#create(app)))
     if (this.#isClosed) return []
@@ -193,11 +192,11 @@ export class FileApps implements AsyncDisposable {
   }
 
   #log(report: Report): void {
-    const { onEvent } = this.parts
+    const { emit } = this.parts
     const { news, warnings, failures } = outcomeOf({ ...report, ended: [] })
-    for (const message of [...warnings, ...news]) onEvent({ type: 'rolledBack', message })
-    for (const message of failures) onEvent({ type: 'failure', message })
-    for (const name of report.ended) onEvent({ type: 'appEnded', name, message: describeEnded(name) })
+    for (const description of [...warnings, ...news]) emit({ type: 'rolledBack', description })
+    for (const description of failures) emit({ type: 'applyFailed', description })
+    for (const name of report.ended) emit({ type: 'appEnded', description: describeEnded(name) })
   }
 
   async #create(app: PlannedApp, problem?: string): Promise<AppRun> {
@@ -233,7 +232,7 @@ export class FileApps implements AsyncDisposable {
       },
       read: async options => {
         if (options.isForRestart) return this.#reread(name, restart ?? { id: ++this.#lastId }, options)
-        const { apps } = await this.read(this.variables, options.relocate)
+        const { apps } = await this.parts.read(this.variables, options.relocate)
         const app = apps.find(each => each.name === name)
         if (app === undefined || app.obstacle !== undefined)
           throw new UsageError(`${name} cannot run from this file`)
@@ -248,7 +247,7 @@ export class FileApps implements AsyncDisposable {
     const { command } = this
     const run = this.#runs.get(name)!
     const isApplying = (order ?? staged) !== undefined
-    const present = await this.read(staged ?? this.variables, relocate)
+    const present = await this.parts.read(staged ?? this.variables, relocate)
     const next = present.apps.find(app => app.name === name)
     if (staged === undefined) {
       for (const warning of present.warnings) if (!this.parts.warnings.includes(warning)) warn(warning)
@@ -354,9 +353,6 @@ function describeRefusal(reason: Refusal, file: string): string {
 }
 
 /** See `AgentEntry.folders`. */
-export function foldersOf(
-  { folder, file }: EcosystemOptions,
-  apps: readonly PlannedApp[],
-): readonly string[] {
+export function foldersOf({ folder, file }: FileSource, apps: readonly PlannedApp[]): readonly string[] {
   return [...new Set([folder, dirname(file), ...apps.map(({ recipe }) => recipe.folder!)])]
 }

@@ -21,7 +21,7 @@ export function fileServiceOf(apps: FileApps, closed: AbortSignal): FileService 
     ...callerVariablesOf(given, apps.apps),
   })
   const appsWith = (variables: Variables): Promise<readonly PlannedApp[]> =>
-    apps.read(variables).then(
+    apps.parts.read(variables).then(
       ecosystem => ecosystem.apps,
       () => [],
     )
@@ -51,10 +51,11 @@ export function fileServiceOf(apps: FileApps, closed: AbortSignal): FileService 
         throw new UsageError(
           `the agent of ${file} runs ${ownEnvironment === undefined ? 'without --env' : `with --env ${ownEnvironment}`}; another --env needs 'conclave down' and 'conclave up'`,
         )
-      const afterReboot = await apps.read({}).catch(() => undefined)
+      const afterReboot = await apps.parts.read({}).catch(() => undefined)
       // The agent keeps no variable that it has anyway, because that variable would hide a later edit of a .env file.
       const variables = changedVariables(layOver(given), afterReboot?.variables ?? process.env)
-      const present = (Object.keys(variables).length === 0 && afterReboot) || (await apps.read(variables))
+      const present =
+        (Object.keys(variables).length === 0 && afterReboot) || (await apps.parts.read(variables))
       await apps.check(present)
       if (closed.aborted) throw new Error(messageOf(closed.reason))
       const { changes } = await apps.call({ type: 'plan', caller, edit: apps.editOf(present, prunes) })

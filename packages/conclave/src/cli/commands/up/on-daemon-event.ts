@@ -34,6 +34,11 @@ export function onDaemonEvent(event: DaemonEvent): void {
       return
     case 'inputEnded':
       return sayAt('warn', `${event.name}: ${event.advice}`)
+    case 'appEnded':
+    case 'rolledBack':
+      return say(event.description)
+    case 'applyFailed':
+      return sayAt('error', event.description)
     case 'codeChanged':
       return say(CODE_CHANGED[event.kind])
     case 'codeRejected':

@@ -8,13 +8,13 @@ import { lastingDataFolder } from '../../agents/lasting-data-folder.ts'
 import { LocalPresence } from '../../agents/local-presence.ts'
 import { areSameServers, serversNameOf } from '../../agents/servers-name.ts'
 import { explainConnecting } from '../../connecting/explain-connecting.ts'
-import type { EcosystemOptions } from '../../ecosystem/ecosystem.ts'
+import { readEcosystem, type EcosystemOptions } from '../../ecosystem/ecosystem.ts'
 import type { Ecosystem } from '../../ecosystem/planned-app.ts'
 import { connectionOf } from '../../input/connection-options.ts'
 import { verboseLogger } from '../../input/options.ts'
 import { startProblem } from '../../input/start-folder.ts'
 import { aborted } from '../../interrupt.ts'
-import { say, sayAt, warn } from '../../terminal/output.ts'
+import { sayAt, warn } from '../../terminal/output.ts'
 import { AppRun } from './app-run.ts'
 import { FileApps, foldersOf } from './file-apps.ts'
 import { fileServiceOf } from './file-service.ts'
@@ -58,6 +58,8 @@ export async function upFile(
   if (caller === undefined) warnOfUnusedTimestamps(ecosystem)
   await using fileApps = new FileApps({
     source,
+    read: (callerVariables, relocate) =>
+      readEcosystem({ ...source, callerVariables, isRunning: true }, relocate),
     connect,
     presence,
     warnings: ecosystem.warnings,
@@ -77,7 +79,7 @@ export async function upFile(
         },
         context,
       ),
-    onEvent: ({ type, message }) => (type === 'failure' ? sayAt('error', message) : say(message)),
+    emit: context.emit,
   })
   const runs = await fileApps.add(apps)
   const starts = runs.map(run => run.start())
