@@ -19,7 +19,7 @@ const FILES: Readonly<Record<string, (count: number) => string>> = {
   'one-line.ndjson': count => `[${rowsOf(count, object).join(',')}]`,
 }
 
-const input = new URL('../../packages/conclave/dist/cli/input/', import.meta.url).href
+const input = new URL('../../packages/cli/dist/input/', import.meta.url).href
 const READER = `
 import { byteSource } from '${input}byte-source.js'
 import { formatOfFile, readInputs } from '${input}formats.js'

@@ -94,13 +94,13 @@ const PROGRAMS = new Map([
       {
         entryPoints: [
           'conclave/dist/bin.js',
-          'conclave/dist/api/local-cluster/node-main.js',
-          'conclave/dist/cli/ecosystem/evaluate.js',
-          'conclave/dist/cli/guard/guard.js',
+          'host/dist/local-cluster/node-main.js',
+          'cli/dist/ecosystem/evaluate.js',
+          'cli/dist/guard/guard.js',
           // The system tests call `main` many times in one process.
-          'conclave/dist/cli/main.js',
-          'conclave/dist/lessons/crowd.js',
-          'conclave/dist/lessons/discovery/lesson-instance.js',
+          'cli/dist/main.js',
+          'host/dist/lessons/crowd.js',
+          'host/dist/lessons/discovery/lesson-instance.js',
         ].map(path => join(packages, path)),
         entryNames: '[name]',
         outdir: join(conclave, 'program'),
@@ -110,7 +110,7 @@ const PROGRAMS = new Map([
         plugins: [containedModules, originalUrls(join(conclave, 'program'))],
       },
       {
-        entryPoints: [join(packages, 'conclave/dist/cli/run.js')],
+        entryPoints: [join(packages, 'cli/dist/run.js')],
         outfile: join(conclave, 'program', 'daily.cjs'),
         ...commonJs,
         minify: true,

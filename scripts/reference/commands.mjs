@@ -1,7 +1,7 @@
 // Describes each command from the definitions that `--help` uses.
 
 import { Help } from 'commander'
-import { fullNameOf, makeProgram } from '../../packages/conclave/dist/cli/program.js'
+import { fullNameOf, makeProgram } from '../../packages/cli/dist/program.js'
 import { table } from './table.mjs'
 
 const CONNECTION_FLAGS = ['--connect', '--session-timeout', '--client-config']

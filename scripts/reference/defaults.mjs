@@ -1,8 +1,8 @@
 // Describes the versioned defaults from the tables of the library and of the command line.
 
-import { DEFAULT_OPTIONS } from '../../packages/conclave/dist/api/defaults/default-options.js'
-import { DEFAULTS_VERSIONS } from '../../packages/conclave/dist/api/defaults/versions.js'
-import { CONDITIONS, DEFAULT_FLAGS } from '../../packages/conclave/dist/cli/input/default-flags.js'
+import { DEFAULT_OPTIONS } from '../../packages/host/dist/defaults/default-options.js'
+import { DEFAULTS_VERSIONS } from '../../packages/host/dist/defaults/versions.js'
+import { CONDITIONS, DEFAULT_FLAGS } from '../../packages/cli/dist/input/default-flags.js'
 import { table } from './table.mjs'
 
 const LATEST = DEFAULTS_VERSIONS.at(-1)

@@ -17,19 +17,19 @@ export const AREAS = {
     test/cluster/{calls,jobs,node,run,support}/ test/conclave/{node-,shutdown-,task-code,test-cluster} test/install/nestjs`,
   queues: `packages/cluster/src/{base,queues,schedules,support}/ bench/{queues,steps}/
     test/cluster/{handlers,queues}/ test/conclave/{queue-,task-history,waiting} test/docs/bullmq/ test/hub/{absent,batches,many-}`,
-  storage: `packages/cluster/src/{operations,storage}/ packages/conclave/src/s3/
+  storage: `packages/cluster/src/{operations,storage}/ packages/host/src/s3/
     test/cluster/{operations,storage}/ test/conclave/store test/deploy/backups test/hub/backups`,
-  programs: `packages/supervisor/ packages/cluster/src/agent/ packages/conclave/src/cli/{agents,ecosystem,commands/up,commands/restart}/
+  programs: `packages/supervisor/ packages/cluster/src/agent/ packages/cli/src/{agents,ecosystem,commands/up,commands/restart}/
     bench/programs/ deploy/programs/ test/cluster/agent/ test/conclave/{ecosystem/,probes} test/deploy/{bake-,deployments,gunicorn,pm2,programs}`,
   services: `packages/discovery/ bench/{service,shards}/ deploy/service/ test/cluster/agent/{reach,shards} test/hub/shards
     test/conclave/{http-check,replica-calls/,services} test/deploy/{listen-address,private-routes,replica-health,service-}`,
   registry: `packages/registry/ bench/registry/ test/registry/`,
-  hub: `packages/hub/ packages/{client,cluster}/src/hub/ packages/conclave/src/cli/commands/hub/ bench/hub/ deploy/hub/
+  hub: `packages/hub/ packages/{client,cluster}/src/hub/ packages/cli/src/commands/hub/ bench/hub/ deploy/hub/
     test/{guarantees,hub}/ test/deploy/{hub,three-hubs}`,
-  machines: `packages/hub/src/{ensemble,health,peers}/ packages/conclave/src/cli/systemd/ bench/machines/ docs/guides/three-machines
+  machines: `packages/hub/src/{ensemble,health,peers}/ packages/cli/src/systemd/ bench/machines/ docs/guides/three-machines
     test/hub/{machine-events,sick-machines/} test/conclave/freeze test/deploy/{balancer,frozen-,production,support/,systemd,three-machines}`,
   commands: `packages/conclave/ test/conclave/`,
-  dashboard: `packages/{dashboard,gateway}/ packages/conclave/src/lessons/ deploy/monitoring/ test/gateway/ test/deploy/{alerts,monitoring}`,
+  dashboard: `packages/{dashboard,gateway}/ packages/host/src/lessons/ deploy/monitoring/ test/gateway/ test/deploy/{alerts,monitoring}`,
   containers: `packages/launcher/src/ensemble/ deploy/{.,Dockerfile,README,compose/,helm/} bench/chart/
     docs/guides/{kubernetes,without-a-hub/kubernetes} test/deploy/support/{api-server,kubelet,pod,sandboxes}
     test/deploy/{chart,compose,guides,image,kubernetes/,platforms}`,

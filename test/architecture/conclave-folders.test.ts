@@ -2,7 +2,7 @@
 
 import { posix } from 'node:path'
 import { expect, test } from 'vitest'
-import { makeProgram } from '../../packages/conclave/dist/cli/program.js'
+import { makeProgram } from '../../packages/cli/dist/program.js'
 import { importsOf, packages } from './repository.ts'
 
 const SOURCE = 'packages/conclave/src/'

@@ -1,7 +1,7 @@
 // @module-tag quick
 
 import { expect, test } from 'vitest'
-import { commandsBelow, fullNameOf, makeProgram } from '../../packages/conclave/dist/cli/program.js'
+import { commandsBelow, fullNameOf, makeProgram } from '../../packages/cli/dist/program.js'
 import { defaultsPage } from '../../scripts/reference/defaults.mjs'
 import { exportsOf } from './declarations.ts'
 import { TOPICS } from './entry-points.ts'

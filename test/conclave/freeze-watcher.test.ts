@@ -7,7 +7,7 @@ import { serveProbes, type Endpoint } from '@conclave/core'
 import { eventually, TestProcess } from '@conclave/testing'
 import { expect, onTestFinished, test } from 'vitest'
 // oxlint-disable-next-line no-restricted-imports -- the command line runs this check only under systemd
-import { quorumCheckOf } from '../../packages/conclave/src/cli/systemd/restart-if-frozen.ts'
+import { quorumCheckOf } from '../../packages/cli/src/systemd/restart-if-frozen.ts'
 import { root } from '../architecture/repository.ts'
 
 const PROGRAM = `

@@ -15,7 +15,7 @@ const urlOf = (path: string): string => pathToFileURL(join(root, 'packages', pat
 
 /** Prints the outcome of `--check` and of `httpCheck` for each URL. */
 const PROGRAM = `
-  import { parseCheck } from '${urlOf('conclave/dist/api/parse-check.js')}'
+  import { parseCheck } from '${urlOf('host/dist/base/parse-check.js')}'
   import { httpCheck } from '${urlOf('discovery/dist/bundle.js')}'
 
   for (const url of process.argv.slice(1))

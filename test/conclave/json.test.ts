@@ -8,8 +8,8 @@ import { Config, Lock } from '@conclave/recipes'
 import { EmbeddedServerProcess, eventually, TemporaryFolder } from '@conclave/testing'
 import { connectCluster, joinCluster, ZooKeeper } from 'conclave'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
-import { commandsBelow, fullNameOf, makeProgram } from '../../packages/conclave/dist/cli/program.js'
-import { outputSchemas } from '../../packages/conclave/dist/cli/commands/schema/output-schemas.js'
+import { commandsBelow, fullNameOf, makeProgram } from '../../packages/cli/dist/program.js'
+import { outputSchemas } from '../../packages/cli/dist/commands/schema/output-schemas.js'
 import { runConclave, startConclave } from '../support/conclave.ts'
 
 // Every command with `--json` runs against a real cluster, and its output must match the schema that `conclave schema` prints.

@@ -3,5 +3,5 @@ import { isDailyCommand, loadCachedProgram } from '@conclave/cli/cached-program'
 
 const { run } = isDailyCommand(process.argv.slice(2))
   ? loadCachedProgram(process.argv[2]!)
-  : await import('./cli/run.ts')
+  : await import('@conclave/cli/run')
 await run()

@@ -151,16 +151,16 @@ export {
   TreeCache,
   TtlLocks,
 } from '@conclave/recipes'
-export { readClientConfig } from './api/client-config.ts'
-export { connectCluster, joinCluster, startAgent, ZooKeeper } from './api/connect.ts'
-export { cron } from './api/cron.ts'
-export { startGateway } from './api/gateway.ts'
-export { lessons } from './lessons/lessons.ts'
+export { readClientConfig } from '@conclave/host/base/client-config'
+export { connectCluster, joinCluster, startAgent, ZooKeeper } from '@conclave/host/connect/connect'
+export { cron } from '@conclave/host/connect/cron'
+export { startGateway } from '@conclave/host/connect/gateway'
+export { lessons } from '@conclave/host/lessons/lessons'
 export {
   type LocalCluster,
   type LocalClusterOptions,
   startLocalCluster,
-} from './api/local-cluster/local-cluster.ts'
-export { nodeControls } from './api/node-controls.ts'
+} from '@conclave/host/local-cluster/local-cluster'
+export { nodeControls } from '@conclave/host/local-cluster/node-controls'
 export { defaultDataFolder, EmbeddedEngine, EmbeddedServerError } from '@conclave/launcher'
 export * from './deprecated/index.ts'

@@ -2,7 +2,7 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { temporaryFolder } from '@conclave/testing'
 import { expect, onTestFinished, test } from 'vitest'
-import { matchFiles } from '../../../packages/conclave/dist/cli/input/match-files.js'
+import { matchFiles } from '../../../packages/cli/dist/input/match-files.js'
 import { AWKWARD_NAMES } from '../../support/awkward-names.ts'
 
 function folderWith(files: readonly string[]) {

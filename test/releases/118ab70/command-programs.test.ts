@@ -88,7 +88,8 @@ program(
   async stage => {
     mkdirSync(stage.path('bin'))
     chmodSync(stage.write('bin/java', '#!/bin/sh\necho \'openjdk version "17"\' >&2\n'), 0o755)
-    const check = join(stage.checkout, 'packages/conclave/dist/cli/commands/hub/install/zookeeper.js')
+    const cli = stage.checkout === TODAY ? 'cli/dist' : 'conclave/dist/cli'
+    const check = join(stage.checkout, 'packages', cli, 'commands/hub/install/zookeeper.js')
     const script = stage.script(
       `import { checkZooKeeper } from ${JSON.stringify(check)}
       try { checkZooKeeper({ JAVA_HOME: process.cwd() }) } catch (error) { console.log(error.message) }`,

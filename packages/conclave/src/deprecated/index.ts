@@ -3,7 +3,7 @@
 import type { ConnectOptions, ConnectTarget } from '@conclave/client'
 import * as core from '@conclave/core'
 import * as protocol from '@conclave/protocol'
-import { ZooKeeper } from '../api/connect.ts'
+import { ZooKeeper } from '@conclave/host/connect/connect'
 
 export * from './client.ts'
 export * from './cluster.ts'

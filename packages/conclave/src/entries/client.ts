@@ -96,6 +96,6 @@ export {
   type WriteOptions,
   ZooKeeperError,
 } from '@conclave/client'
-export { type ClientConfig, readClientConfig } from '../api/client-config.ts'
-export { ZooKeeper } from '../api/connect.ts'
+export { type ClientConfig, readClientConfig } from '@conclave/host/base/client-config'
+export { ZooKeeper } from '@conclave/host/connect/connect'
 export * from '../deprecated/client.ts'

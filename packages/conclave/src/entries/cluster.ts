@@ -231,12 +231,12 @@ export {
   type WorkerInfo,
   type WorkOptions,
 } from '@conclave/cluster'
-export { connectCluster, joinCluster, startAgent } from '../api/connect.ts'
-export type { DefaultsOptions } from '../api/defaults/apply-defaults.ts'
-export { cron, type CronOptions } from '../api/cron.ts'
+export { connectCluster, joinCluster, startAgent } from '@conclave/host/connect/connect'
+export type { DefaultsOptions } from '@conclave/host/defaults/apply-defaults'
+export { cron, type CronOptions } from '@conclave/host/connect/cron'
 export {
   type LocalCluster,
   type LocalClusterOptions,
   startLocalCluster,
-} from '../api/local-cluster/local-cluster.ts'
+} from '@conclave/host/local-cluster/local-cluster'
 export * from '../deprecated/cluster.ts'

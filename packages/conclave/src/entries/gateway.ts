@@ -92,7 +92,7 @@ export {
   type Znode,
   type ZnodeHistory,
 } from '@conclave/gateway'
-export { startGateway } from '../api/gateway.ts'
-export { lessons } from '../lessons/lessons.ts'
-export { nodeControls } from '../api/node-controls.ts'
+export { startGateway } from '@conclave/host/connect/gateway'
+export { lessons } from '@conclave/host/lessons/lessons'
+export { nodeControls } from '@conclave/host/local-cluster/node-controls'
 export * from '../deprecated/gateway.ts'

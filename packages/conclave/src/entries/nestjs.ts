@@ -4,6 +4,6 @@ export {
   ConclaveModule,
   type ConclaveModuleAsyncOptions,
   type ConclaveModuleOptions,
-} from '../api/nestjs/conclave-module.ts'
-export { OncePerCluster, QueueHandler, type QueueHandlerOptions } from '../api/nestjs/decorators.ts'
-export { type ConclaveHealth, ConclaveHealthIndicator } from '../api/nestjs/health-indicator.ts'
+} from '../adapters/nestjs/conclave-module.ts'
+export { OncePerCluster, QueueHandler, type QueueHandlerOptions } from '../adapters/nestjs/decorators.ts'
+export { type ConclaveHealth, ConclaveHealthIndicator } from '../adapters/nestjs/health-indicator.ts'

@@ -85,8 +85,8 @@ export {
   type WaitOptions,
   type WriteLease,
 } from '@conclave/recipes'
-export { cron, type CronOptions } from '../api/cron.ts'
-export { type CronCoordinator, cronCoordinator } from '../api/cron-once/cron-coordinator.ts'
-export { oncePerCluster } from '../api/cron-once/once-per-cluster.ts'
-export type { TimerTimes } from '../api/cron-once/tick-times.ts'
+export { cron, type CronOptions } from '@conclave/host/connect/cron'
+export { type CronCoordinator, cronCoordinator } from '../adapters/cron-once/cron-coordinator.ts'
+export { oncePerCluster } from '../adapters/cron-once/once-per-cluster.ts'
+export type { TimerTimes } from '../adapters/cron-once/tick-times.ts'
 export * from '../deprecated/recipes.ts'

@@ -3,4 +3,4 @@ export {
   createAdapter,
   type SocketIoAdapter,
   type SocketIoAdapterOptions,
-} from '../api/socket-io/create-adapter.ts'
+} from '../adapters/socket-io/create-adapter.ts'

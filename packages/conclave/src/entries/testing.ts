@@ -57,5 +57,9 @@ export {
   VirtualClock,
   type ZooKeeperInstallation,
 } from '@conclave/testing'
-export { testCluster, type TestCluster, type TestClusterOptions } from '../api/test-cluster/test-cluster.ts'
+export {
+  testCluster,
+  type TestCluster,
+  type TestClusterOptions,
+} from '@conclave/host/test-cluster/test-cluster'
 export * from '../deprecated/testing.ts'

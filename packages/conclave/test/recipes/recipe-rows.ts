@@ -23,9 +23,9 @@ import {
   TreeCache,
   TtlLocks,
 } from '@conclave/recipes'
-import { cronCoordinator } from '../../src/api/cron-once/cron-coordinator.ts'
-import { oncePerCluster } from '../../src/api/cron-once/once-per-cluster.ts'
-import { cron } from '../../src/api/cron.ts'
+import { cron } from '@conclave/host/connect/cron'
+import { cronCoordinator } from '../../src/adapters/cron-once/cron-coordinator.ts'
+import { oncePerCluster } from '../../src/adapters/cron-once/once-per-cluster.ts'
 import { lifecycleRows, rowsOf, started, type Row } from './row.ts'
 
 const TICK_MS = 10_000

@@ -5,10 +5,7 @@ import { shippedFile } from '@conclave/core'
  * sources, so this is the built module even if the caller runs from its sources.
  */
 export function builtModule(name: string): URL {
-  return shippedFile(
-    `the module ${name}`,
-    () => new URL(`../../../conclave/dist/${name}.js`, import.meta.url),
-  )
+  return shippedFile(`the module ${name}`, () => new URL(`../../dist/${name}.js`, import.meta.url))
 }
 
 /** Returns the URL of a bundled program. They all lie in the package `conclave`, where a running agent finds them after an upgrade. */

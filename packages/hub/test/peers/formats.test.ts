@@ -4,7 +4,7 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { temporaryFolder } from '@conclave/testing'
 import { expect, test } from 'vitest'
-import { openS3 } from '../../../conclave/src/s3/open-s3.ts'
+import { openS3 } from '../../../host/src/s3/open-s3.ts'
 import { PeerFolder } from '../../src/peers/peer-folder.ts'
 import { StoreMark } from '../../src/peers/store-mark.ts'
 

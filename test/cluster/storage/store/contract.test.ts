@@ -13,7 +13,7 @@ import {
   partsOf,
   putChunks,
 } from '../../../../packages/cluster/dist/storage/store/object-parts.js'
-import { openS3 } from '../../../../packages/conclave/dist/s3/open-s3.js'
+import { openS3 } from '../../../../packages/host/dist/s3/open-s3.js'
 import { all } from '../../support/task-cluster.ts'
 
 const { signal } = new AbortController()

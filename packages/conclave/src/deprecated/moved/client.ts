@@ -1,7 +1,7 @@
 // Earlier releases listed these names in `conclave` itself.
 
 import * as client from '@conclave/client'
-import type * as own from '../../api/client-config.ts'
+import type * as own from '@conclave/host/base/client-config'
 
 /** @deprecated Import it from `conclave/client`. */
 export const AbortedError: typeof client.AbortedError = client.AbortedError

@@ -1,7 +1,7 @@
 // Earlier releases listed these names in `conclave` itself.
 
 import * as cluster from '@conclave/cluster'
-import type * as own from '../../api/cron.ts'
+import type * as own from '@conclave/host/connect/cron'
 
 /** @deprecated Import it from `conclave/cluster`. */
 export type ActionInfo = cluster.ActionInfo
