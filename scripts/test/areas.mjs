@@ -19,7 +19,7 @@ export const AREAS = {
     test/cluster/{handlers,queues}/ test/conclave/{queue-,task-history,waiting} test/docs/bullmq/ test/hub/{absent,batches,many-}`,
   storage: `packages/cluster/src/{operations,storage}/ packages/host/src/s3/
     test/cluster/{operations,storage}/ test/conclave/store test/deploy/backups test/hub/backups`,
-  programs: `packages/supervisor/ packages/cluster/src/agent/ packages/cli/src/{agents,ecosystem,commands/up,commands/restart}/
+  programs: `packages/supervisor/ packages/cluster/src/fleet/agent/ packages/cli/src/{agents,ecosystem,commands/up,commands/restart}/
     bench/programs/ deploy/programs/ test/cluster/agent/ test/conclave/{ecosystem/,probes} test/deploy/{bake-,deployments,gunicorn,pm2,programs}`,
   services: `packages/discovery/ bench/{service,shards}/ deploy/service/ test/cluster/agent/{reach,shards} test/hub/shards
     test/conclave/{http-check,replica-calls/,services} test/deploy/{listen-address,private-routes,replica-health,service-}`,

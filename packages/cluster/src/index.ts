@@ -19,19 +19,19 @@ export {
   type RolloutInfo,
   type StablePortOptions,
 } from '@conclave/supervisor'
-export * from './agent/agent.ts'
+export * from './fleet/agent/agent.ts'
 export {
   type AgentOptions,
   type AgentSettings,
   checkAgentOptions,
   type CommandAgentOptions,
-} from './agent/agent-options.ts'
-export type { ClusterRestartOptions } from './operations/fleet/restart-fleet.ts'
-export type { AgentRestartOptions } from './operations/fleet/restart-request.ts'
-export type { BakeInfo, RunningRelease } from './operations/fleet/releases.ts'
-export type { BakeProgress } from './operations/fleet/restart-bake.ts'
-export type { ProgramTraffic } from './operations/fleet/traffic.ts'
-export { agentChannel, tellAgent, type AgentChannel } from './agent/agent-channel.ts'
+} from './fleet/agent/agent-options.ts'
+export type { ClusterRestartOptions } from './fleet/control/restart-fleet.ts'
+export type { AgentRestartOptions } from './fleet/control/restart-request.ts'
+export type { BakeInfo, RunningRelease } from './fleet/control/releases.ts'
+export type { BakeProgress } from './fleet/control/restart-bake.ts'
+export type { ProgramTraffic } from './fleet/control/traffic.ts'
+export { agentChannel, tellAgent, type AgentChannel } from './fleet/agent/agent-channel.ts'
 export type { BackupOptions } from './operations/backup/back-up.ts'
 export { leaveDefaultStore, storelessDemandsOf, type StorelessDemand } from './connect/default-store.ts'
 export { checkBackup, checkHubBackup } from './operations/backup/check-backup.ts'
@@ -59,7 +59,7 @@ export type { SingleCopies } from './storage/values/single-copies.ts'
 export { announceDowngrade, readQueueFormat } from './connect/downgrade.ts'
 export { protectCluster } from './base/znodes/protect-cluster.ts'
 export { checkClusterAccess, clusterNames, hasMembers, removeCluster } from './base/znodes/clusters.ts'
-export type { FleetTarget } from './base/znodes/fleet-records.ts'
+export type { FleetTarget } from './fleet/records/fleet-records.ts'
 export { JobStateError, type Job } from './jobs/job.ts'
 export {
   JobCancelledError,
@@ -210,8 +210,8 @@ export type { StoreKeeping } from './storage/store/store-keeping.ts'
 export type { ValueStore } from './storage/values/value-store.ts'
 export type { WorkerPayload } from './base/members/worker-payload.ts'
 export * from './deprecated.ts'
-export type { ScaleOptions } from './operations/fleet/fleet-control.ts'
-export type { ProgramInfo } from './operations/fleet/programs.ts'
-export { replicaConditionOf } from './operations/fleet/replica-condition.ts'
-export { checkProgramName } from './base/znodes/program-records.ts'
-export { readStoppedPrograms } from './operations/fleet/stop-program.ts'
+export type { ScaleOptions } from './fleet/control/fleet-control.ts'
+export type { ProgramInfo } from './fleet/control/programs.ts'
+export { replicaConditionOf } from './fleet/control/replica-condition.ts'
+export { checkProgramName } from './fleet/records/program-records.ts'
+export { readStoppedPrograms } from './fleet/control/stop-program.ts'

@@ -1,6 +1,6 @@
 import { exitOnSignal } from '@conclave/client'
 import { onStopSignal } from '@conclave/core'
-import { agentChannel } from '../agent/agent-channel.ts'
+import { agentChannel } from '../fleet/agent/agent-channel.ts'
 
 /**
  * When the process is asked to end, closes every registered node, and exits. Returns a function that removes this node.

@@ -18,7 +18,7 @@ import {
 } from '@conclave/core'
 import type { ServiceDescription } from '@conclave/discovery'
 import { limited } from '@conclave/recipes'
-import { agentChannel, tellAgent } from '../agent/agent-channel.ts'
+import { agentChannel, tellAgent } from '../fleet/agent/agent-channel.ts'
 import type { ClusterClient } from '../connect/cluster-connection.ts'
 import { WORKERS_SERVICE } from '../base/znodes/layout.ts'
 import type { ClusterNode, RoleChange } from './worker/cluster-node.ts'

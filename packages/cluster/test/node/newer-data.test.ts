@@ -1,6 +1,6 @@
 import { silentLogger } from '@conclave/core'
 import { expect, test } from 'vitest'
-import { FleetControl } from '../../src/operations/fleet/fleet-control.ts'
+import { FleetControl } from '../../src/fleet/control/fleet-control.ts'
 import { readStatus } from '../../src/operations/observe/status.ts'
 import { Schedules } from '../../src/schedules/schedules.ts'
 import { ensureCluster } from '../../src/base/znodes/access.ts'

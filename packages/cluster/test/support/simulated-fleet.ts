@@ -1,5 +1,5 @@
-import { FleetMachine, type FleetEvent } from '../../src/operations/fleet/fleet-machine.ts'
-import { NO_PLAN, type FleetTarget } from '../../src/base/znodes/fleet-records.ts'
+import { FleetMachine, type FleetEvent } from '../../src/fleet/control/fleet-machine.ts'
+import { NO_PLAN, type FleetTarget } from '../../src/fleet/records/fleet-records.ts'
 import { between, choose } from './seeds.ts'
 import { SimulatedAgent } from './simulated-agent.ts'
 

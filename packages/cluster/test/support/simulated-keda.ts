@@ -1,4 +1,4 @@
-import type { FleetTarget } from '../../src/base/znodes/fleet-records.ts'
+import type { FleetTarget } from '../../src/fleet/records/fleet-records.ts'
 
 /** The defaults of KEDA and of the Horizontal Pod Autoscaler (HPA), in seconds. */
 const [POLL, COOLDOWN, SYNC, STABILIZATION] = [30, 300, 15, 300]

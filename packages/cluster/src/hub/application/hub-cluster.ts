@@ -9,7 +9,7 @@ import { BaseCluster, submittedJobOf, type ConnectionWorkers } from '../../conne
 import type { Cluster, SubmitOptions } from '../../connect/cluster.ts'
 import type { StoreControl } from '../../connect/store-control.ts'
 import { warnOfUnused } from '../../connect/unused-options.ts'
-import type { ClusterRestartOptions } from '../../operations/fleet/restart-fleet.ts'
+import type { ClusterRestartOptions } from '../../fleet/control/restart-fleet.ts'
 import type { Job } from '../../jobs/job.ts'
 import type { LeaderInfo } from '../../base/members/observe-leader.ts'
 import type { ClusterObserver } from '../../operations/observe/cluster-observer.ts'
@@ -19,7 +19,7 @@ import { QueueConnection } from '../../queues/client/queue-connection.ts'
 import type { ScheduleDefinition, Schedules } from '../../schedules/schedules.ts'
 import { ClusterNetwork } from '../../base/secret/cluster-network.ts'
 import { encodeInput } from '../../base/tasks/job-input.ts'
-import type { FleetTarget } from '../../base/znodes/fleet-records.ts'
+import type { FleetTarget } from '../../fleet/records/fleet-records.ts'
 import { fileChunks } from '../protocol/file-chunks.ts'
 import type { Procedures } from '../protocol/procedures.ts'
 import type { HubConnection } from './hub-connection.ts'
@@ -36,7 +36,7 @@ import {
   limitsOfTarget,
   programToScale,
   type ScaleOptions,
-} from '../../operations/fleet/fleet-control.ts'
+} from '../../fleet/control/fleet-control.ts'
 import { commandOptions } from '../../base/tasks/command-options.ts'
 
 interface Abortable {

@@ -3,17 +3,17 @@ import { abortAfter, codeOf, ConclaveError, messageOf, uuid } from '@conclave/co
 import { commandOptions } from '../../base/tasks/command-options.ts'
 import { ignoring } from '../../base/znodes/ignoring.ts'
 import type { ClusterLayout } from '../../base/znodes/layout.ts'
-import { checkProgramName } from '../../base/znodes/program-records.ts'
-import { isCommitted } from '../../base/znodes/restart-record.ts'
+import { checkProgramName } from '../../fleet/records/program-records.ts'
+import { isCommitted } from '../../fleet/records/restart-record.ts'
 import { untilFound } from '../../base/znodes/until-answered.ts'
-import type { ClusterRestartOptions } from '../../operations/fleet/restart-fleet.ts'
+import type { ClusterRestartOptions } from '../../fleet/control/restart-fleet.ts'
 import {
   decodeRequest,
   readRestartRecord,
   restartFailed,
   timesOf,
-} from '../../operations/fleet/restart-request.ts'
-import { RestartWatch } from '../../operations/fleet/restart-watch.ts'
+} from '../../fleet/control/restart-request.ts'
+import { RestartWatch } from '../../fleet/control/restart-watch.ts'
 import type { RestartNews } from '../protocol/procedures.ts'
 import { ONCE, type HubRequests } from './hub-requests.ts'
 

@@ -9,7 +9,7 @@ import {
   type SingleCopies,
 } from '../../storage/values/single-copies.ts'
 import { ClusterLayout } from '../../base/znodes/layout.ts'
-import { storeStop } from '../../operations/fleet/stop-program.ts'
+import { storeStop } from '../../fleet/control/stop-program.ts'
 import { fieldsInText } from '../../base/znodes/old-damage.ts'
 import { HubRequests, ONCE } from './hub-requests.ts'
 

@@ -11,8 +11,8 @@ import type { CallRequest } from '../../calls/caller.ts'
 import type { CallAttempt } from '../../calls/caller-events.ts'
 import type { SubmitOptions } from '../../connect/cluster.ts'
 import type { StoreInfo } from '../../connect/store-info.ts'
-import type { BakeProgress } from '../../operations/fleet/restart-bake.ts'
-import type { ClusterRestartOptions } from '../../operations/fleet/restart-fleet.ts'
+import type { BakeProgress } from '../../fleet/control/restart-bake.ts'
+import type { ClusterRestartOptions } from '../../fleet/control/restart-fleet.ts'
 import type { JobRecord } from '../../jobs/job-record.ts'
 import type { SubmittedJob } from '../../jobs/job-submission.ts'
 import type { WorkerPayload } from '../../base/members/worker-payload.ts'
@@ -22,7 +22,7 @@ import type { ListSchedulesOptions, ScheduleDefinition, ScheduleInfo } from '../
 import type { SingleCopies } from '../../storage/values/single-copies.ts'
 import type { ValueReference } from '../../storage/values/value-reference.ts'
 import type { Damage } from '../../base/znodes/damage.ts'
-import type { FleetTarget } from '../../base/znodes/fleet-records.ts'
+import type { FleetTarget } from '../../fleet/records/fleet-records.ts'
 
 type WithoutSignal<Options> = Omit<Options, 'signal'>
 

@@ -1,5 +1,5 @@
 import { uuid, withFields, type Logger, type Platform, type Timer } from '@conclave/core'
-import { hasAgent, tellAgent } from '../../agent/agent-channel.ts'
+import { hasAgent, tellAgent } from '../../fleet/agent/agent-channel.ts'
 import { ownHostProcess } from '../../base/death/local-witness.ts'
 import type { HostProcess, SharedSession } from '../../base/members/member-process.ts'
 import { CallServer, MIN_CALL_SLOTS } from '../../calls/call-server.ts'

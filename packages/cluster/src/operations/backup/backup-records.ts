@@ -1,4 +1,4 @@
-import type { ProgramRecord } from '../../base/znodes/program-records.ts'
+import type { ProgramRecord } from '../../fleet/records/program-records.ts'
 import { ConclaveError, messageOf } from '@conclave/core'
 import type { Damage } from '../../base/znodes/damage.ts'
 import type { TreeZnode } from './trees/tree-znode.ts'

@@ -1,6 +1,6 @@
 import type { ClusterZnodes } from '../../base/znodes/layout.ts'
-import { decodeProgram, programAt, type ProgramRecord } from '../../base/znodes/program-records.ts'
-import { updateProgram } from '../fleet/update-program.ts'
+import { decodeProgram, programAt, type ProgramRecord } from '../../fleet/records/program-records.ts'
+import { updateProgram } from '../../fleet/control/update-program.ts'
 import type { Moment } from './backup-records.ts'
 import type { ZnodeCopier } from './znode-copier.ts'
 

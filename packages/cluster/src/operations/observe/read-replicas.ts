@@ -2,7 +2,7 @@ import type { ZooKeeper } from '@conclave/client'
 import { clusterNames } from '../../base/znodes/clusters.ts'
 import { ignoring } from '../../base/znodes/ignoring.ts'
 import { ClusterLayout } from '../../base/znodes/layout.ts'
-import { readAgents } from '../fleet/fleet-view.ts'
+import { readAgents } from '../../fleet/control/fleet-view.ts'
 import { ReplicaDirectory } from './replica-directory.ts'
 
 /** Reads the replicas of all readable clusters, because locks and services belong to no cluster. @internal */

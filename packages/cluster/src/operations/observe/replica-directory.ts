@@ -1,8 +1,8 @@
 // Records know a replica by a node ID, by `host:pid`, or by its number. This directory gives all of these one name.
 
 import { replicaName } from '@conclave/core'
-import type { CopyInfo } from '../../base/members/agent-record.ts'
-import type { ProgramInfo } from '../fleet/programs.ts'
+import type { CopyInfo } from '../../fleet/records/agent-record.ts'
+import type { ProgramInfo } from '../../fleet/control/programs.ts'
 import type { ClusterStatus } from './status.ts'
 
 /** A replica of a program that has a name or runs a command. @internal */

@@ -4,18 +4,18 @@ import { baseName } from '@conclave/protocol'
 import { isInOffice, successorAmong, TreeCache, type CachedZnode } from '@conclave/recipes'
 import type { ClusterSource } from '../../base/members/cluster-nodes.ts'
 import { decodePublishedToken } from '../../base/znodes/term-tokens.ts'
-import { completeAgent, decodeAgentRecord, type AgentRecord } from '../../base/members/agent-record.ts'
+import { completeAgent, decodeAgentRecord, type AgentRecord } from '../../fleet/records/agent-record.ts'
 import {
   decodePlan,
   decodeSettings,
   NO_SETTINGS,
   type FleetSettings,
   type FleetTarget,
-} from '../../base/znodes/fleet-records.ts'
-import { decodePrograms, programAt } from '../../base/znodes/program-records.ts'
-import { decodeRestartRecord, restartRecordPath } from '../../base/znodes/restart-record.ts'
-import { programsOf, type ProgramInfo } from '../fleet/programs.ts'
-import { isEmpty } from '../fleet/shares.ts'
+} from '../../fleet/records/fleet-records.ts'
+import { decodePrograms, programAt } from '../../fleet/records/program-records.ts'
+import { decodeRestartRecord, restartRecordPath } from '../../fleet/records/restart-record.ts'
+import { programsOf, type ProgramInfo } from '../../fleet/control/programs.ts'
+import { isEmpty } from '../../fleet/control/shares.ts'
 import { decodeJobRecord, isAboutJob, isActive, type JobRecord } from '../../jobs/job-record.ts'
 import { failedJobDamage, fleetDamage, jobDamage, scheduleDamage } from '../repair/damaged-records.ts'
 import { CHANGED, decodeDamage, totalsOf, type Damage } from '../../base/znodes/damage.ts'

@@ -1,4 +1,4 @@
-import type { ProgramInfo } from '../fleet/programs.ts'
+import type { ProgramInfo } from '../../fleet/control/programs.ts'
 import { ReplicaDirectory, withNamedProblem } from '../observe/replica-directory.ts'
 import { applicationGroup } from './application-group.ts'
 import type { ProblemFacts } from './facts.ts'

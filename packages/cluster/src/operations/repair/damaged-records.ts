@@ -5,7 +5,7 @@ import { baseName } from '@conclave/protocol'
 import { decodeJobFailure, type JobRecord } from '../../jobs/job-record.ts'
 import { CorruptScheduleError, decodeSchedule } from '../../schedules/schedule-record.ts'
 import { CHANGED, LOST_SETTINGS, type Damage } from '../../base/znodes/damage.ts'
-import { programAt } from '../../base/znodes/program-records.ts'
+import { programAt } from '../../fleet/records/program-records.ts'
 import { decodeRecord } from '../../base/znodes/record-format.ts'
 
 /** `path` is the job's own znode, or a znode below it. `record` is absent if it cannot be read. */

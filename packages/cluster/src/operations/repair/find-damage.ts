@@ -25,7 +25,7 @@ import { ServerCopies } from '../../storage/values/server-copies.ts'
 import { checkJob } from './check-job.ts'
 import { StoreCheck, type DamageOptions } from './store-check.ts'
 import { fleetDamage, scheduleDamage } from './damaged-records.ts'
-import { programAt } from '../../base/znodes/program-records.ts'
+import { programAt } from '../../fleet/records/program-records.ts'
 import { isLost, lossOf, readRoster } from '../../base/znodes/roster.ts'
 
 /** Damage as a command finds it. `isUnreadable` marks an object that the store may still have. */

@@ -12,12 +12,12 @@ import {
   type SupervisorEffect,
   type SupervisorEvent,
 } from '../../../../supervisor/src/machines/supervisor-machine.ts'
-import { OFFLINE_DELAY_MS } from '../../../src/agent/offline-start.ts'
-import { decideOffline, type SavedPlan } from '../../../src/agent/saved-plan.ts'
-import { completeAgent } from '../../../src/base/members/agent-record.ts'
-import { isCommitted } from '../../../src/base/znodes/restart-record.ts'
-import { releasesOf, restartIdAtStart } from '../../../src/operations/fleet/releases.ts'
-import type { ListedAgent } from '../../../src/operations/fleet/shares.ts'
+import { OFFLINE_DELAY_MS } from '../../../src/fleet/agent/offline-start.ts'
+import { decideOffline, type SavedPlan } from '../../../src/fleet/agent/saved-plan.ts'
+import { completeAgent } from '../../../src/fleet/records/agent-record.ts'
+import { isCommitted } from '../../../src/fleet/records/restart-record.ts'
+import { releasesOf, restartIdAtStart } from '../../../src/fleet/control/releases.ts'
+import type { ListedAgent } from '../../../src/fleet/control/shares.ts'
 import { SimulatedProcess } from './process.ts'
 import { TRIAL_MS, type World } from './world.ts'
 

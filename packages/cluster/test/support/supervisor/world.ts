@@ -3,9 +3,9 @@
 
 /* oxlint-disable import/no-cycle -- The parts of the model refer to each other. */
 import { assert } from '@conclave/core'
-import type { RestartRecord } from '../../../src/base/znodes/restart-record.ts'
-import { withRestart } from '../../../src/operations/fleet/releases.ts'
-import { findSharedRise, hasSuspect } from '../../../src/operations/fleet/restart-bake.ts'
+import type { RestartRecord } from '../../../src/fleet/records/restart-record.ts'
+import { withRestart } from '../../../src/fleet/control/releases.ts'
+import { findSharedRise, hasSuspect } from '../../../src/fleet/control/restart-bake.ts'
 import type { SupervisorEvent } from '../../../../supervisor/src/machines/supervisor-machine.ts'
 import type { SupervisorSettings } from '../../../../supervisor/src/machines/settings.ts'
 import { between } from '../seeds.ts'
