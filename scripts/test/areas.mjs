@@ -8,18 +8,19 @@
 export const AREAS = {
   server: `packages/{core,protocol,server}/ bench/{server,soak}/ test/server/ test/conclave/{server-,damage,zk}`,
   client: `packages/{core,protocol,client}/ bench/client/ test/client/ test/hub/{keep-trying,outages,shed-load}`,
-  recipes: `packages/recipes/ packages/conclave/src/{recipes,api/socket-io,cli/guard}/ bench/{recipes,topics}/
+  recipes: `packages/recipes/ packages/conclave/src/{recipes,adapters}/ packages/cli/src/guard/ bench/{recipes,topics}/
     test/recipes/ test/conclave/{config,guard,lock-,socket-io/} test/hub/topic`,
   launcher: `packages/launcher/{,src/ensemble/} test/conclave/{apache,company,embedded,ensemble,full-disk,install,one-owner,secured,stand-in}
     test/deploy/secure-ensemble/`,
-  nodes: `packages/cluster/src/{base,calls,connect,dispatch,jobs,node,partitions,run}/ packages/conclave/src/api/ bench/cluster/
+  nodes: `packages/cluster/src/{base,calls,connect,dispatch,jobs,node,partitions,run}/ bench/cluster/
+    packages/host/src/{base,connect,defaults,local-cluster,modules,test-cluster,windows}/ packages/conclave/src/adapters/
     packages/cluster/{README,package,tsconfig,src/index,src/deprecated,src/support/}
     test/cluster/{calls,jobs,node,run,support}/ test/conclave/{node-,shutdown-,task-code,test-cluster} test/install/nestjs`,
   queues: `packages/cluster/src/{base,queues,schedules,support}/ bench/{queues,steps}/
     test/cluster/{handlers,queues}/ test/conclave/{queue-,task-history,waiting} test/docs/bullmq/ test/hub/{absent,batches,many-}`,
   storage: `packages/cluster/src/{operations,storage}/ packages/host/src/s3/
     test/cluster/{operations,storage}/ test/conclave/store test/deploy/backups test/hub/backups`,
-  programs: `packages/supervisor/ packages/cluster/src/fleet/agent/ packages/cli/src/{agents,ecosystem,commands/up,commands/restart}/
+  programs: `packages/supervisor/ packages/cluster/src/fleet/ packages/host/src/daemon/ packages/cli/src/{agents,ecosystem,commands/up,commands/restart}/
     bench/programs/ deploy/programs/ test/cluster/agent/ test/conclave/{ecosystem/,probes} test/deploy/{bake-,deployments,gunicorn,pm2,programs}`,
   services: `packages/discovery/ bench/{service,shards}/ deploy/service/ test/cluster/agent/{reach,shards} test/hub/shards
     test/conclave/{http-check,replica-calls/,services} test/deploy/{listen-address,private-routes,replica-health,service-}`,
@@ -28,7 +29,7 @@ export const AREAS = {
     test/{guarantees,hub}/ test/deploy/{hub,three-hubs}`,
   machines: `packages/hub/src/{ensemble,health,peers}/ packages/cli/src/systemd/ bench/machines/ docs/guides/three-machines
     test/hub/{machine-events,sick-machines/} test/conclave/freeze test/deploy/{balancer,frozen-,production,support/,systemd,three-machines}`,
-  commands: `packages/conclave/ test/conclave/`,
+  commands: `packages/{cli,conclave,host}/ test/conclave/`,
   dashboard: `packages/{dashboard,gateway}/ packages/host/src/lessons/ deploy/monitoring/ test/gateway/ test/deploy/{alerts,monitoring}`,
   containers: `packages/launcher/src/ensemble/ deploy/{.,Dockerfile,README,compose/,helm/} bench/chart/
     docs/guides/{kubernetes,without-a-hub/kubernetes} test/deploy/support/{api-server,kubelet,pod,sandboxes}

@@ -13,6 +13,7 @@ const LAYERS = [
   'base/secret',
   'base/death',
   'base/audit',
+  'fleet/records',
   'storage/store',
   'storage/values',
   'run',
@@ -46,7 +47,7 @@ const LAYERS = [
   'calls',
   'schedules',
   'partitions',
-  'operations/fleet',
+  'fleet/control',
   'operations/repair',
   'operations/observe',
   'operations/problems',
@@ -55,7 +56,7 @@ const LAYERS = [
   'hub/protocol',
   'hub/application',
   'hub/service',
-  'agent',
+  'fleet/agent',
   'node/worker',
   'node/links',
   'node/handlers',
@@ -70,7 +71,7 @@ const { sources } = packages.find(({ folder }) => folder === 'cluster')!
 function layerOf(path: string): string {
   const inner = path.split('/src/')[1]!
   if (/^(queues|hub)\//.test(inner)) return posix.dirname(inner)
-  return /^(base|storage|operations|node)\/[^/]+(?=\/)/.exec(inner)?.[0] ?? inner.split('/')[0]!
+  return /^(base|fleet|storage|operations|node)\/[^/]+(?=\/)/.exec(inner)?.[0] ?? inner.split('/')[0]!
 }
 const imports = sources.flatMap(source =>
   importsOf(source)

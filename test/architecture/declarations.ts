@@ -1,6 +1,7 @@
 import { readdirSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import { parseAst } from 'vitest/node'
+import { CONTAINED } from '../../scripts/workspaces.mjs'
 import { readText, root } from './repository.ts'
 
 /** A symbol or a public member, and whether it has a doc comment. */
@@ -30,9 +31,9 @@ type Member =
   | Class['body']['body'][number]
   | Extract<Declaration, { type: 'TSInterfaceDeclaration' }>['body']['body'][number]
 
-/** Returns what a package declares and exports, according to the compiled declarations of its `src/index.ts`. */
+/** Returns what a package declares and exports, according to the compiled `index.ts`. A private package uses that of `conclave`. */
 export function publicSymbolsOf(folder: string): readonly DeclaredSymbol[] {
-  const exported = exportsOf(`packages/${folder}/dist/index.d.ts`)
+  const exported = exportsOf(`packages/${CONTAINED.includes(folder) ? 'conclave' : folder}/dist/index.d.ts`)
   return exported.filter(({ source }) => source.startsWith(`packages/${folder}/`))
 }
 
@@ -73,7 +74,7 @@ export function exportsOf(file: string): readonly DeclaredSymbol[] {
 const exportsByFile = new Map<string, readonly DeclaredSymbol[]>()
 
 function importedFrom(file: string, specifier: string): readonly DeclaredSymbol[] {
-  const [, folder, entry = 'index'] = /^@conclave\/(\w+)(?:\/(\w+))?$/.exec(specifier) ?? []
+  const [, folder, entry = 'index'] = /^@conclave\/(\w+)(?:\/([\w/-]+))?$/.exec(specifier) ?? []
   const target =
     folder === undefined
       ? posix.join(posix.dirname(file), specifier.replace(/\.[jt]s$/, '.d.ts'))

@@ -94,7 +94,7 @@ const ROWS: Readonly<Record<string, readonly Source[]>> = {
   'schedule input size': [SEGMENT, INLINE],
   partitions: ['cluster/partitions/node-partitions MAX_PARTITIONS'],
   'keys examined to count usable slots': ['cluster/queues/admin/usable-slots MAX_COUNTED_KEYS'],
-  '`scale` target': ['cluster/operations/fleet/fleet-control MAX_NODES'],
+  '`scale` target': ['cluster/fleet/control/fleet-control MAX_NODES'],
 
   'time for a replica to become ready': ['supervisor/machines/readiness DEFAULT_START_TIMEOUT_MS'],
   'time for a replica to shut down': [
@@ -102,14 +102,14 @@ const ROWS: Readonly<Record<string, readonly Source[]>> = {
   ],
   'time that a replica may stay frozen': ['supervisor/machines/freeze-watch DEFAULT_MAX_SILENCE_MS'],
   'time that an agent or a hub may stay frozen': ['core/platform/freeze-watcher MAX_SILENCE_MS'],
-  'wait for a server with `--start-offline`': ['cluster/agent/offline-start OFFLINE_DELAY_MS'],
-  'time to evaluate an ecosystem file': ['conclave/cli/ecosystem/load-file EVALUATION_TIMEOUT_MS'],
+  'wait for a server with `--start-offline`': ['cluster/fleet/agent/offline-start OFFLINE_DELAY_MS'],
+  'time to evaluate an ecosystem file': ['cli/ecosystem/load-file EVALUATION_TIMEOUT_MS'],
   'output that `logs` keeps per replica; of its last crash': ['PLACE', 'CRASH'].map(
-    name => `conclave/cli/agents/output-memory MAX_${name}_BYTES`,
+    name => `host/daemon/logs/output-memory MAX_${name}_BYTES`,
   ),
-  'log of a detached agent, and of each of its programs': ['conclave/cli/agents/agent-log MAX_LOG_BYTES'],
-  'output that waits for a log file': ['conclave/cli/agents/log-writer MAX_WAITING_BYTES'],
-  'disk space that the logs of apps leave free': ['conclave/cli/agents/log-writer RESERVE_BYTES'],
+  'log of a detached agent, and of each of its programs': ['host/daemon/logs/agent-log MAX_LOG_BYTES'],
+  'output that waits for a log file': ['host/daemon/logs/log-writer MAX_WAITING_BYTES'],
+  'disk space that the logs of apps leave free': ['host/daemon/logs/log-writer RESERVE_BYTES'],
   'queues that an agent judges separately': ['supervisor/machines/traffic-meter MAX_QUEUES'],
   'pending requests per replica': [`${PORT} maxPendingRequests`],
   'connections to a stable port': [`${PORT} maxConnections`],
@@ -196,7 +196,7 @@ const ROWS: Readonly<Record<string, readonly Source[]>> = {
   'size of one input line, row or item': ['core/text/limits maxLineBytes'],
   'size of a file that cannot be streamed': ['core/text/limits maxBytes'],
   'nesting depth of arrays and objects': ['core/text/limits maxDepth'],
-  'columns per table': ['conclave/cli/input/table-rows MAX_COLUMNS'],
+  'columns per table': ['cli/input/table-rows MAX_COLUMNS'],
 }
 
 /** The command line reads `MB` as 2^20 bytes, too. */

@@ -3,7 +3,24 @@
 import { existsSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import { expect, test } from 'vitest'
+import { CONTAINED } from '../../scripts/workspaces.mjs'
 import { importsOf, packageNameOf, packages, readText, root } from './repository.ts'
+
+const LIBRARIES = [
+  'core',
+  'protocol',
+  'client',
+  'server',
+  'recipes',
+  'discovery',
+  'registry',
+  'supervisor',
+  'cluster',
+  'gateway',
+  'launcher',
+  'hub',
+  'testing',
+]
 
 /** The packages that each package may import. */
 const ARROWS: Readonly<Record<string, readonly string[]>> = {
@@ -20,21 +37,9 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
   launcher: ['core', 'protocol', 'client', 'server'],
   hub: ['core', 'protocol', 'client', 'server', 'recipes', 'cluster', 'gateway', 'launcher'],
   testing: ['core', 'protocol', 'client', 'server'],
-  conclave: [
-    'core',
-    'protocol',
-    'client',
-    'server',
-    'recipes',
-    'discovery',
-    'registry',
-    'supervisor',
-    'cluster',
-    'gateway',
-    'launcher',
-    'hub',
-    'testing',
-  ],
+  host: LIBRARIES,
+  cli: [...LIBRARIES, 'host'],
+  conclave: [...LIBRARIES, 'host', 'cli'],
 }
 
 /** These packages have no dependencies on other people's code. */
@@ -73,7 +78,7 @@ test('packages - the installed package depends only on tsx, and contains its oth
   const dependenciesIn = (path: string): [string, string][] =>
     Object.entries(JSON.parse(readText(path)).dependencies ?? {})
   expect(dependenciesIn('package.json')).toEqual(
-    dependenciesIn('packages/conclave/package.json').filter(([name]) => name === 'tsx'),
+    dependenciesIn('packages/host/package.json').filter(([name]) => name === 'tsx'),
   )
 })
 
@@ -88,7 +93,9 @@ test.each(packages)('packages - $folder can be imported without its optional pee
       if (importsOf(source).some(specifier => posix.join(source.path, '..', specifier) === path))
         needing.add(source.path)
   // The entry point of a peer has the name of its scope.
-  const entries = [...needing].filter(path => !path.includes('/src/api/')).map(path => posix.basename(path))
+  const entries = [...needing]
+    .filter(path => !path.includes('/src/adapters/'))
+    .map(path => posix.basename(path))
   expect(new Set(entries)).toEqual(
     new Set(pkg.optionalPeers.map(name => name.replace(/^@|\/.*/g, '') + '.ts')),
   )
@@ -99,8 +106,8 @@ test.each(packages)('packages - $folder has references to what it depends on, an
   expect([...pkg.references].sort()).toEqual(own.map(name => name.replace('@conclave/', '')).sort())
 })
 
-test.each(packages)('packages - $folder imports others by name, never a file of theirs', pkg => {
-  const names = packages.map(({ name }) => name)
+test.each(packages)('packages - $folder imports public packages by name, never a file of theirs', pkg => {
+  const names = packages.filter(({ folder }) => !CONTAINED.includes(folder)).map(({ name }) => name)
   const deep = pkg.sources.flatMap(source =>
     importsOf(source).filter(specifier => {
       const name = packageNameOf(specifier)

@@ -58,7 +58,8 @@ function undocumentedMembersOf(symbol: DeclaredSymbol): readonly string[] {
   return [...own, ...hidden.filter(base => base !== undefined).flatMap(undocumentedMembersOf)]
 }
 
-describe.each(packages)('reference - $folder', ({ folder }) => {
+// The command line exports nothing to users.
+describe.each(packages.filter(({ folder }) => folder !== 'cli'))('reference - $folder', ({ folder }) => {
   const own = symbols.get(folder)!
 
   test('reference - exports something', () => {

@@ -1,6 +1,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { CONTAINED, WORKSPACES } from '../../scripts/workspaces.mjs'
 
 export const root = fileURLToPath(new URL('../..', import.meta.url))
 
@@ -27,8 +28,8 @@ export interface Source {
 
 export const packages: readonly Package[] = readdirSync(join(root, 'packages'))
   .filter(folder => existsSync(join(root, 'packages', folder, 'package.json')))
-  // Nobody imports a private package.
-  .filter(folder => !readText(`packages/${folder}/package.json`).includes('"private": true'))
+  // The dashboard is a page, which nobody imports.
+  .filter(folder => [...WORKSPACES, ...CONTAINED].includes(folder))
   .map(readPackage)
 
 /** Returns all files in a folder whose names have this ending, except installed and compiled ones. */

@@ -66,7 +66,7 @@ test('supervisor - loads the proxy and undici only on demand', () => {
 test('supervisor - the agent handles no process itself', () => {
   const { sources } = packages.find(({ folder }) => folder === 'cluster')!
   const handling = sources.filter(
-    ({ path, text }) => path.includes('/src/agent/') && /child_process|ProcessFamily/.test(text),
+    ({ path, text }) => path.includes('/src/fleet/') && /child_process|ProcessFamily/.test(text),
   )
   expect(handling.map(({ path }) => path)).toEqual([])
 })

@@ -47,12 +47,14 @@ test('install - the package has its license, and those of the packages that it c
 })
 
 test('install - the package has each module that it starts by name', () => {
+  const folders = { Module: 'host/dist', Program: 'conclave/dist/program' }
   const names = packages
     .flatMap(({ sources }) => sources)
-    .flatMap(({ text }) => text.match(/(?<=builtModule\(')[^']+/g) ?? [])
+    .flatMap(({ text }) => [...text.matchAll(/built(Module|Program)\('([^']+)/g)])
+    .map(([, kind, name]) => `${folders[kind]}/${name}`)
   expect(names.length).toBeGreaterThan(0)
   expect(
-    names.filter(name => !existsSync(join(installed, `lib/conclave/dist/${name}.js`))),
+    names.filter(name => !existsSync(join(installed, `lib/${name}.js`))),
     'List them in scripts/assemble/code.mjs',
   ).toEqual([])
 })

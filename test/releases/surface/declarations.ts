@@ -28,6 +28,8 @@ export type Meaning =
 export class Declarations {
   /** The file of each specifier that a program can import. */
   readonly entries = new Map<string, string>()
+  /** The folder with the declarations of each private package. Other packages import those file by file. */
+  readonly #private = new Map<string, string>()
   readonly #files = new Map<string, DeclarationFile>()
 
   constructor(checkout: string) {
@@ -35,6 +37,10 @@ export class Declarations {
       const folder = join(checkout, 'packages', name)
       if (!existsSync(join(folder, 'package.json'))) continue
       const manifest = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
+      if (manifest.private === true) {
+        this.#private.set(manifest.name, join(folder, 'dist'))
+        continue
+      }
       for (const [path, target] of Object.entries<{ types?: string }>(manifest.exports ?? {})) {
         if (target.types === undefined) continue
         const file = join(folder, target.types)
@@ -52,10 +58,16 @@ export class Declarations {
   open(specifier: string, importer = ''): DeclarationFile | undefined {
     const path = specifier.startsWith('.')
       ? join(dirname(importer), specifier.replace(/\.[jt]s$/, '.d.ts'))
-      : this.entries.get(specifier)
+      : (this.entries.get(specifier) ?? this.#privateFile(specifier))
     if (path === undefined) return undefined
     if (!this.#files.has(path)) this.#files.set(path, new DeclarationFile(this, path))
     return this.#files.get(path)
+  }
+
+  #privateFile(specifier: string): string | undefined {
+    const [, name = '', stem] = /^(@[^/]+\/[^/]+)\/(.+)/.exec(specifier) ?? []
+    const folder = this.#private.get(name)
+    return folder && join(folder, `${stem}.d.ts`)
   }
 }
 

@@ -50,8 +50,8 @@ const CLONE = resolve(
 const LIBRARY = pathToFileURL(join(CLONE, 'packages/conclave/dist/bundle.js')).href
 const COMMAND = join(CLONE, 'packages/conclave/bin/conclave.js')
 export const HAS_HANDLERS = existsSync(join(CLONE, 'packages/cluster/src/node/handlers'))
-export const HAS_STORES = ['s3', 'library/s3'].some(folder =>
-  existsSync(join(CLONE, 'packages/conclave/src', folder)),
+export const HAS_STORES = ['host/src/s3', 'conclave/src/s3', 'conclave/src/library/s3'].some(folder =>
+  existsSync(join(CLONE, 'packages', folder)),
 )
 
 const EFFECTS: Partial<Record<NodeJS.Signals, 'dead' | 'frozen' | 'thawed'>> = {
