@@ -1,6 +1,6 @@
 import { createRequire } from 'node:module'
 import { withoutSecret } from '@conclave/client'
-import { forOneLine } from '@conclave/core'
+import { expandHome, forOneLine } from '@conclave/core'
 import { Command, Option } from 'commander'
 import { LOG_FORMAT_VARIABLE, logsJson, logStrayOutput } from '@conclave/host/base/json-log'
 import { followLocalAgent } from './agents/find-agents.ts'
@@ -48,7 +48,6 @@ import { topCommand } from './commands/top/command.ts'
 import { upCommand } from './commands/up/command.ts'
 import { zkCommand } from './commands/zk/command.ts'
 import { addDeprecatedFlags } from './deprecated.ts'
-import { expandHomeInOptions } from './input/home-paths.ts'
 import { noticeRepeatedFlags } from './input/repeated-flags.ts'
 import { sayAt } from './terminal/output.ts'
 import { sentenceOf } from './terminal/report.ts'
@@ -186,4 +185,12 @@ function reportErrorsInOneLine(command: Command): void {
       else write(`conclave: ${sentence}${hint}\n`)
     },
   })
+}
+
+/** Expands `~` in each option whose value is a file or a folder. */
+function expandHomeInOptions(command: Command): void {
+  for (const option of command.options.filter(({ flags }) => /<(file|folder)\b/.test(flags))) {
+    const parse = option.parseArg?.bind(option) ?? ((path: string): unknown => path)
+    option.argParser((path: string, earlier: unknown) => parse(expandHome(path), earlier))
+  }
 }

@@ -4,7 +4,6 @@ import type { ConnectTarget, ZooKeeper } from '@conclave/client'
 import { clusterNames, type ClusterStatus } from '@conclave/cluster'
 import { ConclaveError } from '@conclave/core'
 import { EmbeddedEngine } from '@conclave/launcher'
-import { describeInstalledHub } from '../systemd/installed-hub.ts'
 import { describeProgramUnits } from '../systemd/program-units.ts'
 
 /**
@@ -37,4 +36,16 @@ export function checkHasNodes({ cluster, leader, workers, agents }: ClusterStatu
   if (leader !== null || workers.length > 0 || agents.length > 0) return
   const message = `cluster '${cluster}' has no nodes: start some with 'conclave join', or wait for them with --wait`
   throw new ConclaveError(message, { code: 'NO_NODES' })
+}
+
+/**
+ * Returns what to type on a machine where `hub init --systemd` or `hub join --systemd` has installed a hub. That machine
+ * stores only the hashes of the URLs' secrets, so no command can find a URL by itself.
+ */
+function describeInstalledHub(): string | undefined {
+  if (!existsSync('/etc/conclave-hub.env')) return undefined
+  return (
+    `this machine has a hub, so add --connect "$CONCLAVE_OPERATOR", with the operator URL that 'conclave hub init' printed. ` +
+    "If you have lost that URL, root gets a new one with 'conclave hub secrets add NAME --scope operate --data /var/lib/conclave/data'"
+  )
 }

@@ -1,8 +1,7 @@
-import type { Command } from 'commander'
+import { Option, type Command } from 'commander'
 import type { NodeExports } from '@conclave/host/local-cluster/node-exports'
 import type { PortRange } from '@conclave/host/base/port-range'
 import { envFileOption } from './env-file.ts'
-import { addHealthOptions, type HealthValues } from './health-options.ts'
 import {
   advertisedHostOption,
   checkIntervalOption,
@@ -22,6 +21,7 @@ import {
   valuesFolderOption,
   valueStoreOption,
 } from './options.ts'
+import { wholeNumber } from './quantities.ts'
 
 /** The options that `conclave join` and `conclave up` give their nodes. */
 export interface NodeValues extends NodeExports, HealthValues {
@@ -65,4 +65,25 @@ export function addNodeOptions(command: Command): Command {
     .addOption(partitionsOption())
     .addOption(drainTimeoutOption())
   return addHealthOptions(command)
+}
+
+interface HealthValues {
+  readonly healthPort?: number
+  readonly healthHost?: string
+}
+
+/** Adds the options for the probes of a supervisor. */
+function addHealthOptions(command: Command): Command {
+  return command
+    .addOption(
+      new Option('--health-port <number>', 'serve GET /livez and GET /readyz on this port, for probes')
+        .argParser(wholeNumber(0, 65_535))
+        .env('CONCLAVE_HEALTH_PORT'),
+    )
+    .addOption(
+      new Option(
+        '--health-host <address>',
+        'the listen address for --health-port (default: --host, or 127.0.0.1)',
+      ).env('CONCLAVE_HEALTH_HOST'),
+    )
 }

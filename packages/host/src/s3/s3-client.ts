@@ -1,6 +1,9 @@
 // Only this file imports Amazon's SDK. It is loaded with the first request, because that takes longer than the rest of a start.
 
 import { createHash } from 'node:crypto'
+import { stat } from 'node:fs/promises'
+import { homedir } from 'node:os'
+import { join } from 'node:path'
 import {
   DeleteObjectCommand,
   DeleteObjectsCommand,
@@ -15,7 +18,6 @@ import type { ByteRange } from '@conclave/cluster'
 import { nodeClock, orAborted, UsageError } from '@conclave/core'
 import { limited } from '@conclave/recipes'
 import { parseKnownFiles } from '@smithy/core/config'
-import { stampOfCredentialFiles } from './credential-files.ts'
 import { Dialects } from './dialects.ts'
 import { explainCredentials } from './explain-credentials.ts'
 import { NOT_S3, statusOf } from './explain-failure.ts'
@@ -256,4 +258,24 @@ function withoutVersionWarning<T>(create: () => T): T {
 
 function failure(code: string): Error {
   return Object.assign(new Error(code), { code })
+}
+
+/** Resolves to a string that changes when somebody writes, replaces or removes a file in which the SDK looks for credentials. */
+async function stampOfCredentialFiles(env: NodeJS.ProcessEnv): Promise<string> {
+  const paths = [
+    env['AWS_SHARED_CREDENTIALS_FILE'] || '~/.aws/credentials',
+    env['AWS_CONFIG_FILE'] || '~/.aws/config',
+  ]
+  return (await Promise.all(paths.map(stampOf))).join()
+}
+
+async function stampOf(path: string): Promise<string> {
+  try {
+    const { ino, size, ctimeNs } = await stat(path.startsWith('~/') ? join(homedir(), path.slice(2)) : path, {
+      bigint: true,
+    })
+    return `${ino} ${size} ${ctimeNs}`
+  } catch {
+    return ''
+  }
 }

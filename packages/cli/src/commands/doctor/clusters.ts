@@ -4,19 +4,22 @@ import {
   findDamage,
   findProblems,
   ReplicaDirectory,
+  type Cluster,
   type ClusterOptions,
   type Damage,
   type Problem,
 } from '@conclave/cluster'
 import { connectCluster, storeOptionsOf } from '@conclave/host/connect/connect'
+import { abortAfter, nodeClock } from '@conclave/core'
 import type { Inquiry } from '../../diagnosis/inquiry.ts'
 import { factsOf } from '../../diagnosis/facts.ts'
 import { observeStatus } from '../../diagnosis/observe-status.ts'
 import { attempt } from './attempt.ts'
 import type { Examination } from './examination.ts'
-import { nameFinding } from './finding.ts'
+import { nameFinding, type Finding } from './finding.ts'
 import { shownProblems } from './problem-findings.ts'
-import { askStore } from './store-findings.ts'
+
+const STORE_TIMEOUT_MS = 15_000
 
 /** Even a busy node accepts a link within this time. */
 const PATIENCE_MS = 5_000
@@ -95,4 +98,20 @@ function unconfirmed(
   const paths = new Set(found.map(({ path }) => path))
   const damage = named.filter(({ path }) => !paths.has(path))
   return findProblems({ cluster, damage }).map(problem => ({ ...problem, isAdvisory: true }))
+}
+
+/** Idle nodes do not notice an outage. Rejects if this machine cannot tell: only the nodes may have the folder. */
+async function askStore(cluster: Cluster, name: string, signal: AbortSignal): Promise<Finding[]> {
+  const limit = AbortSignal.any([signal, abortAfter(nodeClock, STORE_TIMEOUT_MS)])
+  const { url, trouble } = await cluster.store.get({ signal: limit })
+  if (url === undefined || trouble === undefined) return []
+  if (!url.startsWith('s3://')) throw new Error(trouble)
+  return [
+    {
+      check: 'store',
+      where: url,
+      problem: `This machine cannot use the store of cluster ${name}: ${trouble}.`,
+      advice: 'Check the server and the credentials. Backups from this machine need the store.',
+    },
+  ]
 }

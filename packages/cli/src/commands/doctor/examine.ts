@@ -1,10 +1,11 @@
 import { isHubUrl, type ConnectOptions, type ConnectTarget, type ZooKeeper } from '@conclave/client'
-import { findProblems } from '@conclave/cluster'
+import { findProblems, readReplicas } from '@conclave/cluster'
 import { codeOf, formatEndpoint, isUnixSocket, messageOf, nodeClock, UsageError } from '@conclave/core'
-import { EmbeddedEngine, type Asked } from '@conclave/launcher'
+import { askServer, EmbeddedEngine, type Asked } from '@conclave/launcher'
 import { lockGraph } from '@conclave/recipes'
 import type { ClientConfig } from '@conclave/host/base/client-config'
 import { resolveTarget, ZooKeeper as Client } from '@conclave/host/connect/connect'
+import { readServiceProblems } from '@conclave/discovery'
 import { checkServerRuns } from '../../connecting/existing-cluster.ts'
 import { hubsIn, Inquiry, isOutage } from '../../diagnosis/inquiry.ts'
 import {
@@ -18,7 +19,7 @@ import { certificateFindings, observeCertificates } from './certificates.ts'
 import { examineClusters, type ClusterExamination } from './clusters.ts'
 import { examineDisk } from './disk-space.ts'
 import { merge, type Examination } from './examination.ts'
-import type { Finding } from './finding.ts'
+import { nameFinding, type Finding } from './finding.ts'
 import { shownProblems } from './problem-findings.ts'
 import { examineRegistries } from './registries.ts'
 import {
@@ -29,10 +30,8 @@ import {
   sessionFindings,
   type ObservedClock,
 } from './server-findings.ts'
-import { observeWatchers } from './watchers.ts'
-import { examineServices } from './services.ts'
 import { observeTree } from './tree.ts'
-import { hasWaiters, mayHaveHerd, znodeFindings } from './znode-findings.ts'
+import { hasWaiters, mayHaveHerd, znodeFindings, type Watchers } from './znode-findings.ts'
 import { chrootOf, serversOf } from '../../connecting/servers-of.ts'
 
 export interface ExamineOptions extends Pick<ConnectOptions, 'logger'> {
@@ -233,4 +232,40 @@ async function observeClock(zk: ZooKeeper, signal: AbortSignal): Promise<Observe
     signal.throwIfAborted()
     return messageOf(error)
   }
+}
+
+/** Finds the outages that the replicas and callers of services report. */
+async function examineServices(
+  zk: ZooKeeper,
+  signal: AbortSignal,
+  usesNames: boolean,
+): Promise<Partial<Examination>> {
+  const problems = findProblems({ serviceProblems: await readServiceProblems(zk, signal) })
+  const directory = usesNames && problems.length > 0 ? await readReplicas(zk, signal) : undefined
+  const { findings, warnings } = shownProblems(problems)
+  return { findings: findings.map(finding => nameFinding(finding, directory)), warnings }
+}
+
+/**
+ * Asks the servers for their watches on data. `isComplete` is `false` if a server does not list its watches. `chroot`
+ * is the part of the paths that this client does not see.
+ */
+async function observeWatchers(
+  servers: readonly Asked[],
+  chroot: string,
+): Promise<{ readonly watchers: Watchers; readonly isComplete: boolean }> {
+  const watchers = new Map<string, Set<bigint>>()
+  let isComplete = true
+  for (const asked of servers) {
+    const answer = await askServer(asked, 'wchp', ANSWER_TIMEOUT_MS).catch(() => '')
+    if (answer === '' || answer.includes('is not executed')) isComplete = false
+    // Each path is followed by its sessions, which are indented.
+    for (const [, path = '', sessions = ''] of answer.matchAll(/^(\/.*)\n((?:\t0x[0-9a-f]+\n)*)/gm)) {
+      if (!path.startsWith(`${chroot}/`)) continue
+      const known = watchers.get(path.slice(chroot.length)) ?? new Set()
+      for (const id of sessions.split(/\s+/)) if (id !== '') known.add(BigInt.asIntN(64, BigInt(id)))
+      watchers.set(path.slice(chroot.length), known)
+    }
+  }
+  return { watchers, isComplete }
 }

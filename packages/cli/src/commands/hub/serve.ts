@@ -3,14 +3,14 @@ import { join, resolve } from 'node:path'
 import { setFlagsFromString } from 'node:v8'
 import type { Command } from 'commander'
 import { DEFAULT_HUB_PORT } from '@conclave/client'
-import { codeOf, formatEndpoint, forShell, nodeDisk, UsageError } from '@conclave/core'
+import { codeOf, formatEndpoint, forShell, isRecord, nodeDisk, UsageError } from '@conclave/core'
 import {
   parsePresets,
   resolvePeering,
   startHub,
+  tellFailure,
   undoFailedMigration,
   untilMigratable,
-  tellFailure,
   withPeers,
   type Hub,
   type HubOptions,
@@ -40,7 +40,6 @@ import { print } from '../../terminal/line-writer.ts'
 import { say } from '../../terminal/output.ts'
 import { ACCESS_VARIABLE, KEY_VARIABLE, portNumber, type HubValues } from './options.ts'
 import { stagedBackupOf } from './staged-backup.ts'
-import { explainDeniedPath } from './denied-path.ts'
 import { explainTakenPort } from './taken-port.ts'
 import { unusedSettings } from './unused-settings.ts'
 import { dataFolderOf } from './with-access.ts'
@@ -215,4 +214,19 @@ async function introduce(hub: Hub, { dataDir, backups, logger }: HubOptions): Pr
   say(
     `The hub serves cluster '${hub.service.layout.cluster}' on ${formatEndpoint(hub.endpoint)}, with its data in ${dataDir}. Ctrl-C ends it.`,
   )
+}
+
+/** Gives a remedy to the error of a file that this user may not write, as on a volume that root owns. */
+function explainDeniedPath(error: unknown): unknown {
+  if (error instanceof UsageError) return error
+  for (let each = error; isRecord(each); each = each['cause']) {
+    const { path } = each
+    if (codeOf(each) !== 'EACCES' || typeof path !== 'string') continue
+    const user = process.getuid === undefined ? 'this user' : `user ${process.getuid()}`
+    return new UsageError(
+      `${user} may not write to ${path}: make that user the owner of its folder or volume`,
+      error,
+    )
+  }
+  return error
 }

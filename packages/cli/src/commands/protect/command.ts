@@ -1,13 +1,14 @@
-import { existsSync, rmSync } from 'node:fs'
+import { existsSync, rmSync, writeFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { isHubUrl } from '@conclave/client'
-import { forShell, UsageError } from '@conclave/core'
+import { codeOf, forShell, UsageError } from '@conclave/core'
 import { Command } from 'commander'
+import { newAuth } from '@conclave/launcher'
+import { readClientConfigFile } from '@conclave/host/base/client-config'
 import { connectForCommand, withCluster, type ClusterValues } from '../../connecting/with-cluster.ts'
-import { addConnectionOptions, connectionOf } from '../../input/connection-options.ts'
+import { addConnectionOptions, connectionOf, type ConnectionValues } from '../../input/connection-options.ts'
 import { clusterOption } from '../../input/options.ts'
 import { say } from '../../terminal/output.ts'
-import { writeConfigWithPassword } from './new-config.ts'
 
 interface ProtectValues extends ClusterValues {
   readonly out?: string
@@ -69,5 +70,24 @@ function checkCredentials(values: ProtectValues): void {
   if (hasCredentials) throw new UsageError(`${clientConfig} has credentials: leave out --out to use them`)
   if (existsSync(resolve(out))) {
     throw new UsageError(`${out} exists: name another file, or use its credentials with --client-config`)
+  }
+}
+
+/** Writes a private file for `--client-config`: the present connection, with a random password. It works from any folder. */
+async function writeConfigWithPassword(path: string, values: ConnectionValues): Promise<void> {
+  const { resolveTarget } = await import('@conclave/host/connect/connect')
+  const { EmbeddedEngine } = await import('@conclave/launcher')
+  const { connect, sessionTimeoutMs } = connectionOf(values)
+  const target = resolveTarget(connect)
+  const config = {
+    connect: target instanceof EmbeddedEngine ? `embedded:${target.folder}` : connect,
+    sessionTimeoutMs,
+    auth: newAuth(),
+    tls: values.clientConfig === undefined ? undefined : readClientConfigFile(values.clientConfig).tls,
+  }
+  try {
+    writeFileSync(path, `${JSON.stringify(config, undefined, 2)}\n`, { mode: 0o600, flag: 'wx', flush: true })
+  } catch (error) {
+    throw new UsageError(`cannot write ${path} (${codeOf(error)}): name another file with --out`, error)
   }
 }

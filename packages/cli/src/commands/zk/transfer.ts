@@ -9,16 +9,22 @@ import {
   type ZooKeeper,
 } from '@conclave/client'
 import { codeOf, messageOf, UsageError } from '@conclave/core'
-import { SHORT_LEASES_PATH, TOKEN_OFFSET_PATH } from '@conclave/protocol'
+import {
+  DEFAULT_STORE_HOLD_MS,
+  SHORT_LEASES_PATH,
+  STORE_HOLD_NAME,
+  TOKEN_OFFSET_PATH,
+} from '@conclave/protocol'
 import { count } from '@conclave/host/base/wording'
 import { LineWriter } from '../../terminal/line-writer.ts'
 import { say, warn } from '../../terminal/output.ts'
 import { TOKENS_RAISED, TOKENS_REFUSED } from '../../terminal/describe-backup.ts'
 import { wholeNumber } from '../../input/quantities.ts'
 import { checkPath } from '../../input/znode-path.ts'
-import { holdStores } from './hold-stores.ts'
-import { operation, type Operation } from './operation.ts'
+import { operation, type Operation, type ZkSession } from './operation.ts'
 import { HiddenZnodes } from './refusals.ts'
+
+const CLUSTERS = '/conclave'
 
 /** The number of znodes whose data are compared at the same time. */
 const WINDOW = 64
@@ -216,4 +222,23 @@ async function hasEqualData(
   if (ours === undefined || theirs === undefined) return ours === theirs
   // A znode without data and one with empty data look the same to most programs.
   return Buffer.compare(ours ?? Buffer.alloc(0), theirs ?? Buffer.alloc(0)) === 0
+}
+
+/** Call this before an export. The clusters in it keep the objects that an import of the file will need. */
+async function holdStores({ zk, isReadOnly }: ZkSession, path: string): Promise<void> {
+  const { children = [] } = (await zk.getChildren(CLUSTERS).catch(() => undefined)) ?? {}
+  for (const name of children) {
+    const root = `${CLUSTERS}/${name}`
+    if (!['/', CLUSTERS, root].includes(path)) continue
+    if ((await zk.exists(`${root}/${STORE_HOLD_NAME}`).catch(() => null)) === null) continue
+    const lacks = `export lacks the objects in the store of cluster ${name}`
+    try {
+      if (isReadOnly) throw new Error('--read-only forbids that')
+      const { holdStoreOf } = await import('@conclave/cluster')
+      const untilMs = await holdStoreOf(zk, name, DEFAULT_STORE_HOLD_MS)
+      say(`The ${lacks}. They stay there until ${new Date(untilMs).toISOString()}.`)
+    } catch (error) {
+      warn(`the ${lacks}, and cannot hold them there (${messageOf(error)}); use 'conclave backup'`)
+    }
+  }
 }

@@ -16,9 +16,11 @@ import type { AppSettings, PlannedApp } from '../plan/planned-app.ts'
 import { withFixedSettings } from '../plan/file-changes.ts'
 import { agentOptionsOf } from '../plan/program-values.ts'
 import { count } from '../../base/wording.ts'
-import { describeCollision } from './port-collision.ts'
 import { untilReady, type NotReady } from '../watch/until-ready.ts'
 import { sourcesOf, watchSources, type Sources } from '../watch/watch-sources.ts'
+
+/** How Node.js, Bun, Python, Go, Java and Windows report a taken port. */
+const COLLISION = /EADDRINUSE|address (is )?already in use|only one usage of each socket address/i
 
 /** For an app that has exited with code 0. Tools in watch mode do that at the end of their input. */
 const ENDED_INPUT_ADVICE =
@@ -235,4 +237,18 @@ export class AppRun {
 
 function optionsOf(settings: AppSettings): ReturnType<typeof agentOptionsOf> {
   return agentOptionsOf({ failOpen: true, rollback: true, ...settings }, true)
+}
+
+/** Names the change that an app needs, if the last `output` of a failed replica shows that its port was taken. */
+function describeCollision({ settings, recipe }: PlannedApp, output: string): string | undefined {
+  if (!COLLISION.test(output)) return undefined
+  const read = recipe.conventions.hasChannel ? 'process.env.PORT' : 'the variable PORT'
+  const change = `listen on ${read} instead of a hard-coded port`
+  if (settings.listen !== undefined)
+    return `its port is taken: ${change}, or run one instance with exec_mode: 'fork'`
+  if (settings.port !== undefined) return `its port is taken: ${change}`
+  if (settings.nodes === 1)
+    return 'its port is taken: end the program that has the port, such as the same app under pm2'
+  const port = /(?:EADDRINUSE.*:|port:? )(\d{2,5})\b/i.exec(output)?.[1] ?? 'PORT_NUMBER'
+  return `its replicas collide on one port: ${change}, and add conclave: { listen: ${port} }`
 }
