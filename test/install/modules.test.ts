@@ -188,6 +188,21 @@ test('install - programs that import the tarballs of the parts share their class
       for (const each of [gateway, cluster, zk, server]) await each.close()`,
   })
   expect(await parts.run([process.execPath, 'main.js'])).toEqual(['true', '200'])
+
+  // The private packages have no tarballs, so this variant must contain their programs, modules and types.
+  expect(others.filter(name => /-(cli|host)-/.test(name))).toEqual([])
+  parts.write({
+    'a.txt': 'one',
+    'tasks.ts': 'export const shout = (path: string): string => path.toUpperCase()',
+    'types.mts': `import { startLocalCluster } from 'conclave'
+      // @ts-expect-error
+      await startLocalCluster({ nodes: 'two' })`,
+  })
+  expect(
+    await parts.run(['node_modules/.bin/conclave', 'run', './tasks.ts#shout', '--input', '*.txt']),
+  ).toEqual(['"A.TXT"'])
+  const flags = '--noEmit --strict --skipLibCheck --module nodenext --target es2022'.split(' ')
+  expect(await parts.run([process.execPath, tsc, ...flags, 'types.mts'])).toEqual([])
 })
 
 test('install - Jest loads the package with its default settings, and its mocks reach handlers', async () => {
