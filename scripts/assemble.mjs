@@ -15,6 +15,7 @@ import { gzipSync } from 'node:zlib'
 import { codeOf, dataFiles, manifests, tracingHints } from './assemble/code.mjs'
 import { withSharedHelpers } from './assemble/helpers.mjs'
 import { compactPrograms, withTabs } from './assemble/indentation.mjs'
+import { forwardersOf, MOVED_MODULES } from './assemble/moved.mjs'
 import { workspaceFile } from './assemble/specifiers.mjs'
 import { addThreadCopies } from './assemble/threads.mjs'
 import { placeOfTypes, typesOf } from './assemble/types.mjs'
@@ -51,6 +52,7 @@ export async function assemble(folder) {
   const atRunTime = new Map([...modules, ...manifests()])
   const files = [
     ...atRunTime,
+    ...forwardersOf(MOVED_MODULES, 'conclave/dist'),
     ['shipped-files.js', tracingHints(['../package.json', ...atRunTime.keys(), ...dataFiles()])],
     ...typesOf(entries.map(({ types }) => types)),
     ['types/package.json', '{ "type": "commonjs" }\n'],

@@ -7,10 +7,11 @@
 import { spawnSync } from 'node:child_process'
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { assemble } from './assemble.mjs'
 import { provideJars, stageJars } from './jars.mjs'
+import { forwardersOf, MOVED_MODULES, MOVED_PROGRAMS } from './assemble/moved.mjs'
 import { replaceSpecifiers, specifierOf, workspaceFile } from './assemble/specifiers.mjs'
 import { copyManual } from './manual.mjs'
 import { CONTAINED, manifestOf, releasedFiles, root, WORKSPACES } from './workspaces.mjs'
@@ -85,6 +86,10 @@ function stageOnParts() {
       writeFileSync(path, replaceSpecifiers(readFileSync(path, 'utf8'), relative))
     }
   }
+  for (const [path, text] of forwardersOf({ ...MOVED_MODULES, ...MOVED_PROGRAMS }, 'dist', 'lib')) {
+    mkdirSync(dirname(join(folder, path)), { recursive: true })
+    writeFileSync(join(folder, path), text)
+  }
   for (const file of ['bin', 'LICENSE']) cpSync(join(root, file), join(folder, file), { recursive: true })
   cpSync(join(root, 'packages/conclave/README.md'), join(folder, 'README.md'))
   const manifest = manifestOf('conclave')
@@ -92,7 +97,7 @@ function stageOnParts() {
   writeManifest(folder, {
     ...manifest,
     exports: JSON.parse(JSON.stringify(manifest.exports).replaceAll(':"./', ':"./lib/conclave/')),
-    files: ['bin', 'lib'],
+    files: ['bin', 'dist', 'lib'],
     dependencies: Object.fromEntries(dependencies.filter(([name]) => !isContained(name))),
   })
   return folder

@@ -46,6 +46,27 @@ test('install - the package has its license, and those of the packages that it c
   expect(licenses).toMatch(/llhttp.*Copyright Fedor Indutny/)
 })
 
+/** Loads the modules as a 0.9.0 process does if it keeps running during an upgrade in place. */
+async function expectPathsOf090(user: Project, dist: string): Promise<void> {
+  user.write({
+    'old-paths.ts': 'export enum Loaded { Yes = 1 }',
+    'old-paths.js': `
+      const load = name => import('./node_modules/conclave/${dist}/' + name + '.js')
+      await load('api/modules/typescript-loader')
+      console.log((await import('./old-paths.ts')).Loaded.Yes)
+      const modules = await Promise.all(['api/cron', 's3/open-s3', 'lessons/lesson-tasks'].map(load))
+      console.log(modules.flatMap(Object.keys).join(' '))`,
+  })
+  expect(await user.run([process.execPath, 'old-paths.js'])).toEqual(['1', 'cron openS3 rest'])
+  const programs = ['crowd.js', 'evaluate.js', 'guard.js', 'lesson-instance.js', 'node-main.js']
+  expect(readdirSync(join(user.folder, 'node_modules/conclave', dist, 'program'))).toEqual(
+    expect.arrayContaining(programs),
+  )
+}
+
+test('install - a running 0.9.0 process finds the modules that it loads by path', () =>
+  expectPathsOf090(project, 'lib/conclave/dist'))
+
 test('install - the package has each module that it starts by name', () => {
   const folders = { Module: 'host/dist', Program: 'conclave/dist/program' }
   const names = packages
@@ -203,6 +224,7 @@ test('install - programs that import the tarballs of the parts share their class
   ).toEqual(['"A.TXT"'])
   const flags = '--noEmit --strict --skipLibCheck --module nodenext --target es2022'.split(' ')
   expect(await parts.run([process.execPath, tsc, ...flags, 'types.mts'])).toEqual([])
+  await expectPathsOf090(parts, 'dist')
 })
 
 test('install - Jest loads the package with its default settings, and its mocks reach handlers', async () => {
