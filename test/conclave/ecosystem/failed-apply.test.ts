@@ -138,6 +138,16 @@ test.each([
   expect(await answers()).toEqual(['b', 'a'])
 })
 
+test.each(['a', 'b'])('failed apply - a swap of own ports can bake while %s is stopped', async stopped => {
+  const ports = [await freePort(), await freePort()] as const
+  const { ok, edit } = await openShop(own('a', ports[0]), own('b', ports[1]))
+  await ok(`stop --name ${stopped}`)
+  edit(own('a', ports[1]), own('b', ports[0]))
+  expect((await ok(`${APPLY} --bake 1s`)).stderr).not.toContain('new agent')
+  await ok(`start --name ${stopped}`)
+  await eventually(async () => expect(await Promise.all(ports.map(port => ask(port)))).toEqual(['b', 'a']))
+})
+
 test('failed apply - the old apps return if the caller vanishes after the start', async () => {
   const ports = [await freePort(), await freePort(), await freePort()] as const
   const shop = await openShop(stable('web', ports[0]), own('old', ports[1]), own('api', ports[2]))

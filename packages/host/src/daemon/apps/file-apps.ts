@@ -20,8 +20,7 @@ import type {
 } from '../plan/apply-events.ts'
 import { ApplyMachine } from '../plan/apply-machine.ts'
 import type { Variables } from '../plan/caller-variables.ts'
-import type { Ecosystem } from '../plan/planned-app.ts'
-import type { PlannedApp } from '../plan/planned-app.ts'
+import type { Ecosystem, PlannedApp } from '../plan/planned-app.ts'
 import { changesOf, describeSkippedEdits, needsNewAgent, type FileChanges } from '../plan/file-changes.ts'
 import type { AppRun } from './app-run.ts'
 import { describeEnded, describeRemoved, outcomeOf } from './file-outcome.ts'
@@ -118,7 +117,14 @@ export class FileApps implements AsyncDisposable {
   }
 
   editOf({ apps }: Ecosystem, prunes: boolean): Edit {
-    return { apps, prunes, working: this.runs.filter(run => run.works).map(({ app }) => app.name) }
+    const namesOf = (matches: (run: AppRun) => boolean): string[] =>
+      this.runs.filter(matches).map(({ app }) => app.name)
+    return {
+      apps,
+      prunes,
+      working: namesOf(run => run.works),
+      stopped: namesOf(run => run.local.agent.isStopped),
+    }
   }
 
   /** Returns the number of a new caller on this host. `closed` aborts when the caller has gone. */

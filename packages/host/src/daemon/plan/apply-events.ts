@@ -28,6 +28,8 @@ export interface Edit {
   readonly prunes: boolean
   /** The names of the apps that serve at this moment. */
   readonly working: readonly string[]
+  /** The names of the apps that `conclave stop` has stopped. */
+  readonly stopped: readonly string[]
 }
 
 /** `caller` and `restart` are unique numbers. */

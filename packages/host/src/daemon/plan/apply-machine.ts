@@ -167,7 +167,7 @@ export class ApplyMachine implements Machine<ApplyEvent, ApplyEffect> {
 
   #open(caller: number | undefined, edit: Edit): Apply {
     const before = [...this.#apps.values()]
-    const all = changesOf(before, edit.apps)
+    const all = changesOf(before, edit.apps, edit.stopped)
     // Another host's caller restarts each app through its agent, so that agent must stay.
     const changes =
       caller === undefined ? { ...all, kept: [...all.kept, ...all.replaced], replaced: [] } : all

@@ -40,7 +40,14 @@ const NAMES_IN_FILE: Readonly<Record<string, string>> = {
   [CONNECT]: CONNECT,
 }
 
-export function changesOf(running: readonly PlannedApp[], next: readonly PlannedApp[]): FileChanges {
+export function changesOf(
+  running: readonly PlannedApp[],
+  next: readonly PlannedApp[],
+  stopped: readonly string[] = [],
+): FileChanges {
+  // A stopped app neither holds nor takes its own port.
+  const listens = ({ name, settings }: PlannedApp): boolean =>
+    settings.listen !== undefined || !stopped.includes(name)
   const runningAs = ({ name }: PlannedApp): PlannedApp | undefined => running.find(app => app.name === name)
   const known = next.filter(runningAs)
   const kept: PlannedApp[] = []
@@ -48,7 +55,9 @@ export function changesOf(running: readonly PlannedApp[], next: readonly Planned
   for (const app of known.toReversed()) {
     const old = runningAs(app)!
     const isInTheWay =
-      !sharePort(old, app) && next.some(other => sharePort(old, other) && !kept.includes(other))
+      listens(old) &&
+      !sharePort(old, app) &&
+      next.some(other => listens(other) && sharePort(old, other) && !kept.includes(other))
     if (!isInTheWay && !needsNewAgent(old, app)) kept.unshift(app)
   }
   return {

@@ -206,7 +206,7 @@ export class World {
   }
 
   #editOf({ apps, prunes }: Pick<Command, 'apps' | 'prunes'>): Edit {
-    return { apps, prunes, working: [...this.#serving] }
+    return { apps, prunes, working: [...this.#serving], stopped: [] }
   }
 
   #advance(): void {
