@@ -10,7 +10,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { useScenes, web } from '../cluster/agent/scene.ts'
 import { hubScene } from '../hub/support/scene.ts'
 import { launchBrowser, PATIENCE_MS } from './open-dashboard.ts'
-import { showsStopwatch } from './page-checks.ts'
+import { PHONE, showsStopwatch } from './page-checks.ts'
 import { expectGoodLooks, LAPTOP } from './queue-pages.ts'
 
 const SHOP = fileURLToPath(new URL('./support/shop-replica.mjs', import.meta.url))
@@ -140,4 +140,20 @@ test('healthy service - a long list is shortened, but keeps each replica that is
   await page.getByRole('button', { name: 'Show fewer replicas' }).click()
   await rows.filter({ hasText: 'idle.10' }).waitFor({ state: 'detached' })
   await rows.filter({ hasText: 'idle.11' }).getByText('drained').waitFor()
+})
+
+test('healthy service - the longest name of a program fits the page, also after a failover', async () => {
+  const scene = await open()
+  const name = 'billing_'.repeat(8).slice(0, 63)
+  const up = scene.conclave(['up', ...`--name ${name} -n 2 -- node`.split(' '), SHOP])
+  const page = await openPage(await eventually(() => /The dashboard is at (\S+)/.exec(up.stderr)?.[1]))
+  await page.locator('summary').getByText('with 2 workers').waitFor()
+  const { leader } = await scene.cluster.status()
+  process.kill(leader!.pid, 'SIGKILL')
+  await page.locator('.steps').getByText(name).first().waitFor()
+  await expectGoodLooks(page, 'service-with-long-name')
+
+  await page.setViewportSize(PHONE)
+  const host = page.getByRole('region', { name: 'Agents' }).getByRole('cell', { name })
+  expect((await host.boundingBox())!.width).toBeGreaterThan(PHONE.width / 3)
 })

@@ -84,8 +84,8 @@ function Agents({ fleet, onWritten }: FleetProps): JSX.Element {
         <thead>
           <tr>
             <th>Host</th>
-            <th>Process</th>
-            <th class="right">Processors</th>
+            <th class="wide">Process</th>
+            <th class="right wide">Processors</th>
             <th class="right">{agents.some(({ runsService }) => runsService) ? 'Replicas' : 'Nodes'}</th>
             <td class="writes" />
           </tr>
@@ -93,12 +93,12 @@ function Agents({ fleet, onWritten }: FleetProps): JSX.Element {
         <tbody>
           {agents.map(agent => (
             <tr key={agent.agentId}>
-              <td>
+              <td class="text">
                 {agent.host}
                 {agent.program !== undefined && ` (${agent.program})`}
               </td>
-              <td class="mono">{agent.pid}</td>
-              <td class="right">{number(agent.capacity)}</td>
+              <td class="mono wide">{agent.pid}</td>
+              <td class="right wide">{number(agent.capacity)}</td>
               <td class="right">{number(agent.nodes.length)}</td>
               <td class="right writes">
                 {!drained.some(({ name }) => name === agent.host) && (
