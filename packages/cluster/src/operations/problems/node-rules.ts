@@ -175,7 +175,12 @@ export const NODE_RULES: readonly ProblemRule[] = [
       ['has died', 'have died'],
       node =>
         node.state === 'dead' &&
-        advisory(node, 'has died', 'Read its log, and start it again.', 'Other nodes take over the tasks.'),
+        advisory(
+          node,
+          'has died',
+          'Read its log. Start it again, unless an agent replaces it.',
+          'Other nodes take over the tasks.',
+        ),
     ),
   ),
   unlessAbsent(
