@@ -198,6 +198,19 @@ test('failed apply - a shutdown in the middle fails the command, and leaves no r
   await expect(ask(port)).rejects.toThrow('fetch failed')
 })
 
+test('failed apply - Ctrl-C during a restart gives the port back, and the command says where to look', async () => {
+  const port = await freePort()
+  const { start, edit, write, log, programs } = await openShop(stable('web', port), mail())
+  write({ 'shop/stuck.js': `console.log('stuck'); setInterval(() => {}, 1000)` })
+  edit(stable('site', port), { ...mail('stuck.js'), wait_ready: true, listen_timeout: 600_000 })
+  const applying = start(PRUNE)
+  await eventually(() => log().includes('stuck'))
+  applying.signal('SIGINT')
+  await applying.ended
+  expect(applying.stderr).toContain("'conclave status' shows which apps run")
+  await eventually(async () => expect([await ask(port), programs()]).toEqual(['web', ['mail', 'web']]))
+})
+
 test('failed apply - another host gets its renamed app back', async () => {
   await using scene = await hubScene()
   const operator = { CONCLAVE_CONNECT: await scene.hub.addSecret({ name: 'ops', scope: 'operate' }) }

@@ -133,6 +133,8 @@ async function apply<Values extends FileValues>(
     if (pending.length > 0)
       say(`Not restarted: ${pending.map(({ name }) => name ?? '(unnamed)').join(', ')}.`)
     await Promise.all(sessions.filter((_, index) => plans[index]!.canRollBack).map(rollBack))
+    if (interruptSignal().aborted && plans.some(({ canRollBack }) => canRollBack))
+      say("The agent keeps or undoes the changes so far. 'conclave status' shows which apps run.")
     throw error
   }
   if (scope.reach === 'all hosts') describeUnreached(scope, plans).forEach(warn)
