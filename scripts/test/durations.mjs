@@ -13,7 +13,12 @@ const seconds = JSON.parse(readFileSync(TABLE, 'utf8'))
 export const LANES = 3
 
 /** These files run three Java servers and about 20 busy processes, which would starve any other file. */
-const ALONE = ['test/cluster/node/faults/faults.', 'test/hub/machine-events.', 'test/hub/sick-machines/']
+const ALONE = [
+  'test/cluster/node/faults/faults.',
+  'test/deploy/three-machines.',
+  'test/hub/machine-events.',
+  'test/hub/sick-machines/',
+]
 
 export const runsAlone = path => ALONE.some(start => path.startsWith(start))
 export const secondsOf = path => seconds[path] ?? USUAL_SECONDS
