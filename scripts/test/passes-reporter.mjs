@@ -1,4 +1,4 @@
-// Records each file as soon as it has passed, because the run may be stopped at any time.
+// Records each file as soon as it has passed, and prints each failure at once, because the run may be stopped at any time.
 
 import { readFileSync } from 'node:fs'
 import { relative } from 'node:path'
@@ -14,6 +14,12 @@ export default class PassesReporter {
 
   onInit(vitest) {
     this.state = vitest.state
+  }
+
+  onTestCaseResult(test) {
+    const { state, errors } = test.result()
+    if (state !== 'failed') return
+    for (const { stack, message } of errors) console.error(`${test.fullName}: ${stack ?? message}`)
   }
 
   onTestModuleEnd(module) {
