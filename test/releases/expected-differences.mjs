@@ -7,7 +7,20 @@
  *
  * @type {readonly (readonly [string, string])[]}
  */
-export const REWORDED_TEXTS = []
+export const REWORDED_TEXTS = [
+  // The overview lists the replicas in a table, instead of circles with labels.
+  ["picture.getByText('0 leads')", "picture.getByRole('row', { name: /^web\\.0 on \\S+ up leads web/ })"],
+  [
+    'picture.getByText(/0 up, v1 \\(restart \\w{8}\\)/)',
+    "picture.getByRole('row', { name: /^web\\.0 on \\S+ up v1 \\(restart \\w{8}\\)/ })",
+  ],
+]
 
 /** @type {readonly { file: string, test: string, reason: string, mayPass?: true }[]} */
-export const EXPECTED_DIFFERENCES = []
+export const EXPECTED_DIFFERENCES = [
+  {
+    file: 'test/gateway/programs.test.ts',
+    test: 'programs - each view shows unready replicas, and the overview asks before it stops any program',
+    reason: 'It looks for each unready replica in three places, and the overview lists it once.',
+  },
+]
