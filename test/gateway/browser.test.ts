@@ -143,11 +143,18 @@ test('jobs - a job appears with its progress, and can be cancelled', options, as
 test('jobs - a running job shows its threads, and why tasks have failed', options, async () => {
   const lines = [...Array.from({ length: 20 }, (_, i) => i), '"/does/not/exist"'].join('\n')
   await fetch(`${url}api/v1/jobs?task=failsOrWaits&attempts=1`, { method: 'POST', body: lines })
+  // The threads appear in the middle of a click, and must not move its target.
+  let showThreads
+  const isPressed = new Promise(resolve => (showThreads = resolve))
+  await page.route('**/recent-tasks', route => isPressed.then(() => route.continue()), { times: 1 })
   await page.keyboard.press('2')
   await page.getByText('20 tasks failed').click()
-  await page.getByText('no luck with').first().click()
-  await page.getByText('RangeError: no luck with').waitFor()
+  await page.getByText('no luck with').first().hover()
+  await page.mouse.down()
+  showThreads()
   await page.getByRole('heading', { name: 'Tasks in the last 2 seconds' }).waitFor()
+  await page.mouse.up()
+  await page.getByText('RangeError: no luck with').waitFor()
   await page.getByRole('button', { name: 'Pause' }).click()
   await page.getByRole('heading', { name: 'is paused at 95 %' }).waitFor()
   await page.getByRole('button', { name: 'Resume' }).click()

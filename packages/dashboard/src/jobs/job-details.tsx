@@ -66,8 +66,9 @@ export function JobDetails({ job, view, figures }: JobDetailsProps): JSX.Element
         </div>
       </div>
       <TaskMap job={job} failures={failures} />
-      {isRunning(job) && <ThreadRows />}
       <FailureList job={job} failures={failures} />
+      {/* These rows change their height by themselves, which would move a failure away from a click. */}
+      {isRunning(job) && <ThreadRows />}
       <Hidden what="Results, errors and logs" />
       {mayReadData && (
         <TaskLog
