@@ -50,6 +50,9 @@ test('model of the guides - a bulk action counts a child whose outcome a fold ha
 test('model of the guides - a task that began just before a takeover uses no turn of the new round', () =>
   checkModel(['crashes', 'takeovers', 1], 96_683, 2))
 
+test('model of the guides - a worker joins while another has prefetched a task of a higher priority', () =>
+  checkModel(['control', 'one leader', 1], 154_472, 1))
+
 test('model of the guides - a duplicate from the inbox may refer to a task that is gone', () =>
   checkModel(['removals', 'no leader', 1], 548_543, 1))
 

@@ -118,8 +118,8 @@ class Player {
       this.#events = new EventLog(system)
       await system.world.advance(0)
     }
-    if (system.hasHeldTasks && (at % 4 === 1 || this.#model.labels.size > 0))
-      await system.world.advance(RECALL_MS)
+    const workersCompete = this.#model.labels.size > 0 || action.type === 'addGpuWorker'
+    if (system.hasHeldTasks && (at % 4 === 1 || workersCompete)) await system.world.advance(RECALL_MS)
     const { hasHeldTasks } = system
     // A repeated `cancel` or `retry` finds its work done, and answers `false`.
     const isRepeatable = !needsLeader || action.type === 'work'
