@@ -174,8 +174,10 @@ export class Site implements AsyncDisposable {
     return this.hosts.start(OUTSIDE, [process.execPath, '-e', script]).line(line => line)
   }
 
+  /** The end of each machine's journal, without the line that the quick start prints for each search. */
   async logs(): Promise<string> {
-    const journals = this.machines.map(machine => machine.try('journalctl -n 60 -u "conclave*" --no-pager'))
+    const command = 'journalctl -u "conclave*" --no-pager | grep -v "somebody searched" | tail -n 300'
+    const journals = this.machines.map(machine => machine.try(command))
     return (await Promise.all(journals)).map(({ stdout }) => stdout).join('\n')
   }
 
