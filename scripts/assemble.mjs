@@ -49,10 +49,9 @@ export async function assemble(folder) {
   const daily = 'conclave/dist/program/daily.cjs'
   modules.set(`${daily}.gz`, gzipSync(modules.get(daily), { level: 9 }))
   modules.delete(daily)
-  const atRunTime = new Map([...modules, ...manifests()])
+  const atRunTime = new Map([...modules, ...manifests(), ...forwardersOf(MOVED_MODULES, 'conclave/dist')])
   const files = [
     ...atRunTime,
-    ...forwardersOf(MOVED_MODULES, 'conclave/dist'),
     ['shipped-files.js', tracingHints(['../package.json', ...atRunTime.keys(), ...dataFiles()])],
     ...typesOf(entries.map(({ types }) => types)),
     ['types/package.json', '{ "type": "commonjs" }\n'],
