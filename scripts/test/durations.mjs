@@ -12,9 +12,11 @@ const seconds = JSON.parse(readFileSync(TABLE, 'utf8'))
 /** How many `full` files run at once on two cores. A file uses about half a core, because it often waits. */
 export const LANES = 3
 
-/** These files run three Java servers and about 20 busy processes, which would starve any other file. */
+/** These files keep 10 to 20 processes busy. Beside each other, they starve, and healthy replicas fail their checks. */
 const ALONE = [
   'test/cluster/node/faults/faults.',
+  'test/deploy/deployments',
+  'test/deploy/hub-outage.',
   'test/deploy/three-machines.',
   'test/hub/machine-events.',
   'test/hub/sick-machines/',
