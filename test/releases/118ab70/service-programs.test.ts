@@ -148,7 +148,14 @@ async function postToLostLeader(
     const { path } = await new Promise(resolve => lost.service('shop').lead(resolve).catch(() => {}))
     await next.service('shop').register(createServer((request, response) => response.end('next')).listen(0, '127.0.0.1'))
     void next.service('shop').lead()
-    const post = caller.service('shop', { ${options} }).fetchLeader('/', { method: 'POST', timeoutMs: 5_000 })
+    const options = { ${options} }
+    const shop = caller.service('shop', options)
+    // Only an instance that the caller has seen can be lost, and the first call would still be reading the list.
+    if (options.rejectOnFailover) {
+      silent.once('connection', socket => socket.once('data', () => socket.end('HTTP/1.0 204 No Content\\r\\n\\r\\n')))
+      await shop.fetchAll('/', { includeUnready: true })
+    }
+    const post = shop.fetchLeader('/', { method: 'POST', timeoutMs: 5_000 })
     await once((await once(silent, 'connection'))[0], 'data')
     await lost.zk.detach()
     for (const each of [path, '/services/shop/' + instance.id]) await caller.zk.delete(each)
