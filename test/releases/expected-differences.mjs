@@ -8,6 +8,8 @@
  * @type {readonly (readonly [string, string])[]}
  */
 export const REWORDED_TEXTS = [
+  // A test imports this internal file, which no package exports.
+  ['conclave/dist/api/parse-check.js', 'host/dist/base/parse-check.js'],
   // The overview lists the replicas in a table, instead of circles with labels.
   ["picture.getByText('0 leads')", "picture.getByRole('row', { name: /^web\\.0 on \\S+ up leads web/ })"],
   [
