@@ -120,7 +120,7 @@ export const STORIES: readonly Story[] = [
       const [cancel, remove] = [() => task.cancel(), () => task.remove()]
       return answersOf(
         cancel,
-        () => aborted(signal, task),
+        async () => void (await aborted(signal, task)),
         cancel,
         () => task.result(),
         remove,
