@@ -120,7 +120,7 @@ export const STORIES: readonly Story[] = [
       const [cancel, remove] = [() => task.cancel(), () => task.remove()]
       return answersOf(
         cancel,
-        async () => void (await aborted(signal, task)),
+        () => aborted(signal, task).then(() => undefined),
         cancel,
         () => task.result(),
         remove,
