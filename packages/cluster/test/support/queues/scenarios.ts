@@ -10,6 +10,8 @@ import type { Order } from './simulated-producer.ts'
 
 const DAY_MS = 24 * 3_600_000
 export const FOLD_AGE_MS = 2_000
+/** A takeover that `act` plans comes within this time. */
+export const TAKEOVER_MS = 300
 const ROUNDS = 25
 /** With its other fields, the input is just below the largest input that the log takes. */
 const LARGE = 'x'.repeat(255 * 1024)
@@ -188,7 +190,7 @@ function cancelBeforeTakeover(world: QueueWorld, random: () => number): void {
   const first = producer.add({ orderKey, runMs: 2_000 })
   producer.add({ orderKey })
   world.later(200, () => void first.task?.cancel().catch(ignore))
-  world.later(choose(random, [200, 300]), () => world.leader && replaceNode(world, world.leader))
+  world.later(choose(random, [200, TAKEOVER_MS]), () => world.leader && replaceNode(world, world.leader))
 }
 
 function ignore(): void {}

@@ -7,7 +7,7 @@ import type { Rules } from './checker.ts'
 import { replaceNode } from './faults.ts'
 import type { History } from './history.ts'
 import { QueueWorld } from './queue-world.ts'
-import { act, addSleeper, finish, FOLD_AGE_MS, settingsOf, underFaults, unfinished } from './scenarios.ts'
+import { act, addSleeper, finish, FOLD_AGE_MS, settingsOf, TAKEOVER_MS, underFaults, unfinished } from './scenarios.ts'
 
 /** A shelf has about three tasks. */
 const SHELVES = { ledgerBytes: 2_000, frontBytes: 600, shelfBytes: 600, soonMs: 500 }
@@ -27,6 +27,8 @@ export async function simulateShelves(seed: number): Promise<History> {
     await addSleeper(world)
     for (const name of ['q', 'r']) await world.passing(world.producers[0]!.queue(name).configure(settings))
     for (let count = 0; count < 20; count++) act(world, random, false)
+    // A takeover that `act` has planned would start a worker, which runs the backlog before it can move.
+    await world.advance(TAKEOVER_MS)
     world.addNode(1, { only: 'leads' })
     await world.until(() => store.pages().length === 0 && 'nothing moves to the store')
     for (let count = between(random, 1, 3); count > 0; count--) world.addNode(between(random, 1, 2))
