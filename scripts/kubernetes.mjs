@@ -53,7 +53,7 @@ function buildImages() {
   const [app] = /^\/\/ app\.ts\n.*?(?=^```)/ms.exec(
     readFileSync(join(root, 'docs/guides/own-service.md'), 'utf8'),
   )
-  const dependencies = { fastify: '5.12.10', tsx: '4.23.15', zod: '4.6.7' }
+  const dependencies = { fastify: '5.12.10', tsx: '4.23.18', zod: '4.7.4' }
   writeFileSync(join(shop, 'app.ts'), app)
   writeFileSync(join(shop, 'package.json'), JSON.stringify({ type: 'module', dependencies }))
   for (const name of ['Dockerfile', '.dockerignore']) cpSync(join(root, 'deploy', name), join(shop, name))

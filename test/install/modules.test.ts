@@ -15,8 +15,8 @@ let tarball: string
 beforeAll(async () => {
   tarball = await project.pack('--no-parts')
   // TypeScript 5 is the last version in which `module: commonjs` ignores the field `exports`.
-  await project.install(tarball, 'typescript@5.9.3', '@types/node@20.19.43', '@opentelemetry/api@1.9.0')
-  await project.install('--ignore-scripts', 'jest@30.5.2', '@nestjs/common@12.8.0', '@nestjs/core@12.8.0')
+  await project.install(tarball, 'typescript@5.9.3', '@types/node@20.19.43', '@opentelemetry/api@1.10.0')
+  await project.install('--ignore-scripts', 'jest@30.5.2', '@nestjs/common@12.9.0', '@nestjs/core@12.9.0')
 }, 900_000)
 afterAll(() => project[Symbol.asyncDispose]())
 
