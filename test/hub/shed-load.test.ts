@@ -154,18 +154,15 @@ test('shedLoad - spares releases, results, cached reads, calls outside open requ
   const unawaited = await inRequest(response => [queue.add('run', 2), response.end()])
   await setCrowded(true)
 
-  const spared = Promise.all([
-    ...(await inRequest(() => [
-      task.result(),
-      queue.task('first').result(),
-      locks.release('a', { owner: 'me' }),
-      lease.release(),
-      plain.queue('q').add('run', 3),
-    ])),
-    ...(await inRequest(response => [response.end(), queue.add('run', 4)])),
-    ...unawaited,
-    queue.add('run', 5),
+  const essential = await inRequest(() => [
+    task.result(),
+    queue.task('first').result(),
+    locks.release('a', { owner: 'me' }),
+    lease.release(),
+    plain.queue('q').add('run', 3),
   ])
+  const afterResponse = await inRequest(response => [response.end(), queue.add('run', 4)])
+  const spared = Promise.all([...essential, ...afterResponse, ...unawaited, queue.add('run', 5)])
   expect(await (await inRequest(() => shop.fetch('/'))).text()).toBe('served')
   expect(await inRequest(() => shop.fetchAll('/', { includeUnready: true }))).toHaveLength(1)
   // These waits outlast several rounds of evictions.

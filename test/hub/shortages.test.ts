@@ -117,7 +117,7 @@ test('hub - a full disk is named, and costs no task, result or attempt', async (
 
   expect(await running.result()).toHaveLength(LARGE.length)
   expect(await (await adding).result()).toBe(1)
-  await Promise.all([submitting, (await locking).release()])
+  await Promise.all([submitting, locking.then(lock => lock.release())])
   expect(await queue.stats()).toMatchObject({ added: 3, succeeded: 3, retried: 0 })
 })
 

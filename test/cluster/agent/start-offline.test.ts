@@ -90,7 +90,9 @@ test('start offline - says why it runs nothing, and then follows the live plan',
   await Promise.all([
     scene.savePlan(stopped!.up(), 'stop stopped'),
     scene.savePlan(single!.up(), 'scale 1 --name single'),
-    scene.savePlan(rotated!.up({ CONCLAVE_CONNECT: await scene.run('hub secrets add old') })),
+    scene
+      .run('hub secrets add old')
+      .then(CONCLAVE_CONNECT => scene.savePlan(rotated!.up({ CONCLAVE_CONNECT }))),
   ])
   await scene.savePlan(drained!.up(), `drain ${hostname()}`)
   await scene.run(`drain ${hostname()} --undo`)

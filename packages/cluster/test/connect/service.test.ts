@@ -140,7 +140,8 @@ test('service - a leader whose request never ends resigns after drainTimeoutMs',
   await a.untilLeading()
   let lease
   void a.shop.asLeader(given => (lease = given) && never())
-  await Promise.all([(await scene.instance('b')).untilLeading(), a.cluster.close()])
+  const b = await scene.instance('b')
+  await Promise.all([b.untilLeading(), a.cluster.close()])
   expect(lease.signal.aborted).toBe(true)
 })
 

@@ -7,7 +7,16 @@ import type { Rules } from './checker.ts'
 import { replaceNode } from './faults.ts'
 import type { History } from './history.ts'
 import { QueueWorld } from './queue-world.ts'
-import { act, addSleeper, finish, FOLD_AGE_MS, settingsOf, TAKEOVER_MS, underFaults, unfinished } from './scenarios.ts'
+import {
+  act,
+  addSleeper,
+  finish,
+  FOLD_AGE_MS,
+  settingsOf,
+  TAKEOVER_MS,
+  underFaults,
+  unfinished,
+} from './scenarios.ts'
 
 /** A shelf has about three tasks. */
 const SHELVES = { ledgerBytes: 2_000, frontBytes: 600, shelfBytes: 600, soonMs: 500 }
