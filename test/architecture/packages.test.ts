@@ -163,6 +163,12 @@ function withoutComments(text: string): string {
   return text.replaceAll(/\/\*[\s\S]*?\*\/|\/\/.*$/gm, '')
 }
 
+// Bundles look for a workspace's libraries at the root. If a tool takes that place, pin the library in the root's `devDependencies`.
+test('packages - the lockfile installs each library of a workspace at the root', () => {
+  const installed = Object.keys(JSON.parse(readText('package-lock.json')).packages)
+  expect(installed.filter(path => /^packages\/.*\/node_modules\//.test(path))).toEqual([])
+})
+
 test("packages - npm's files contain no registry", () => {
   expect(readText('package-lock.json')).not.toMatch(/"resolved": "https?:/)
   expect(readText('.npmrc')).not.toContain('://')
