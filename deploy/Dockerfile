@@ -1,5 +1,5 @@
 # An image for your application, its nodes and its hub. Copy this file, .dockerignore and Conclave's tarball into your project.
-FROM node:24-slim AS project
+FROM node:26-slim AS project
 WORKDIR /project
 COPY . rest
 # The installation gets its own files, so that Docker's cache skips it after an edit of the sources.
@@ -12,7 +12,7 @@ RUN if paste -s rest/package.json | sed -E 's/"conclave" *: *"[^"]*"//g' | cat -
     yarn.lock .yarn .yarnrc* bun.lock* bunfig.toml .npmrc conclave-*.tgz patches prisma; \
     do [ ! -e "$name" ] || mv "$name" ../install; done; fi
 
-FROM node:24-slim
+FROM node:26-slim
 # A new volume of Docker gets the owner of the folder that it covers.
 RUN install -d -o node -g node /data /store /backups
 WORKDIR /app

@@ -24,7 +24,7 @@ if (process.getuid?.() !== 0) {
   console.error('This test needs root on Linux, because it runs containers.')
   process.exit(2)
 }
-if (![...PROGRAMS, 'node-24'].every(name => provide(name))) process.exit(2)
+if (![...PROGRAMS, 'node-26'].every(name => provide(name))) process.exit(2)
 const args = process.argv.slice(2).filter(arg => arg !== '--reuse-images')
 if (!process.argv.includes('--reuse-images')) buildImages()
 const vitest = ['node_modules/vitest/vitest.mjs', 'run', '--config', join(rig, 'vitest.config.ts'), ...args]
@@ -43,7 +43,7 @@ function buildImages() {
     rmSync(folder, { recursive: true, force: true })
     mkdirSync(folder, { recursive: true })
   }
-  if (!existsSync(join(env.ARCHIVES, 'node-24-slim.tar'))) images(root, 'base', folderOf('node-24'))
+  if (!existsSync(join(env.ARCHIVES, 'node-26-slim.tar'))) images(root, 'base', folderOf('node-26'))
 
   const pack = [process.execPath, join(root, 'scripts/pack.mjs'), '--no-parts', hub]
   execFileSync('nice', pack, { stdio: 'inherit' })

@@ -56,6 +56,7 @@ export const PROGRAMS = {
   nats: { debian: ['nats-server'] },
   nftables: { debian: ['nftables'], isForTests: true },
   'node-cron': { npm: ['node-cron@4.7.0'], isForTests: true },
+  'node-20': { conda: ['nodejs=20'], isForTests: true },
   'node-22': { conda: ['nodejs=22'], isForTests: true },
   'node-24': { conda: ['nodejs=24'], isForTests: true },
   'node-26': { conda: ['nodejs=26'], isForTests: true },

@@ -11,7 +11,7 @@ jobs:
   release:
     runs-on: ubuntu-latest
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       # Without an init process, killed orphans remain as zombies.
       options: --init
     timeout-minutes: 30

@@ -16,7 +16,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        node: [20, 22, 24]
+        node: [20, 22, 24, 26]
     runs-on: ubuntu-latest
     container:
       image: node:${{ matrix.node }}-bookworm
@@ -48,7 +48,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v7
         with:
-          node-version: 24
+          node-version: 26
       - run: npm test
 
   nightly:
@@ -59,7 +59,8 @@ jobs:
         include:
           - { node: 20, command: 'npm run test:full' }
           - { node: 22, command: .ci/run }
-          - { node: 24, command: 'npm run test:full' }
+          - { node: 24, command: .ci/run }
+          - { node: 26, command: 'npm run test:full' }
     runs-on: ubuntu-latest
     container:
       # The tests unpack Chromium packages that only Debian has.

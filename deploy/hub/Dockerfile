@@ -1,6 +1,6 @@
 # An image for three hubs, with Conclave, Java and Apache ZooKeeper. Build it in a folder with Conclave's tarball:
 # docker build --file deploy/hub/Dockerfile .
-FROM node:24-slim AS java
+FROM node:26-slim AS java
 # Java's package needs this folder, which slim images may lack.
 RUN mkdir -p /usr/share/man/man1 && apt-get update \
   && apt-get install -y --no-install-recommends default-jre-headless && rm -r /var/lib/apt/lists/*

@@ -37,8 +37,8 @@ async function serve(ports: readonly number[], handler: RequestListener): Promis
 
 for (const { name, tags, node } of [
   { name: 'this Node.js', tags: ['ci'], node: process.execPath },
+  { name: 'Node.js 20', tags: ['ci', 'node-20'], node: program('node-20', 'node') },
   { name: 'Node.js 24', tags: ['ci', 'node-24'], node: program('node-24', 'node') },
-  { name: 'Node.js 26', tags: ['node-26'], node: program('node-26', 'node') },
 ])
   test(`HTTP check - reaches any port without a proxy on ${name}`, { tags }, async () => {
     const proxy = await serve([0], (_, response) => response.writeHead(502).end())

@@ -3,11 +3,12 @@
 import { mkdirSync, symlinkSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import { outputOf, printed, Stage } from '../releases/stage.ts'
+import { program } from '../support/programs.ts'
 
 /** In the script, `$0` is Node.js and `$1` is the command line. Resolves to the exit code and the last line. */
-async function failureOf(script: string): Promise<unknown> {
+async function failureOf(script: string, node = process.execPath): Promise<unknown> {
   await using stage = new Stage()
-  const shell = stage.spawn(['sh', '-c', script, process.execPath, stage.bin])
+  const shell = stage.spawn(['sh', '-c', script, node, stage.bin])
   return [(await shell.ended).code, shell.stderr.trim().split('\n').at(-1)]
 }
 
@@ -19,16 +20,17 @@ test.each(['status', 'queues list', 'up -- true'])('deleted folder - %s names it
 })
 
 // Each version of Node.js reacts differently to these restrictions.
-if (process.version.startsWith('v20.'))
+describe('on Node.js 20', { tags: ['ci', 'node-20'] }, () => {
   test.each([
     ['--jitless', 'exec "$0" --jitless'],
     ['ulimit -v', 'ulimit -v 6000000 && exec "$0"'],
   ])('no WebAssembly - up names %s as the cause', async (cause, node) => {
-    expect(await failureOf(`${node} "$1" up -n 1 -- sleep 600`)).toEqual([
+    expect(await failureOf(`${node} "$1" up -n 1 -- sleep 600`, program('node-20', 'node'))).toEqual([
       1,
       expect.stringMatching(`^conclave: this command needs WebAssembly.*${cause}`),
     ])
   })
+})
 
 describe('no home folder', { tags: ['ci', 'root'] }, () => {
   /** Runs commands behind a link, with a user ID that has no account, as containers often do. */
@@ -39,8 +41,7 @@ describe('no home folder', { tags: ['ci', 'root'] }, () => {
     stage.write('v1/app.cjs', 'setInterval(() => {}, 1000)')
     stage.write('v1/apps.json', '{ "name": "app", "script": "app.cjs" }')
     const script = 'unset HOME XDG_DATA_HOME; cd current && exec unshare --user --map-user=54321 "$0" "$@"'
-    return (words: string) =>
-      stage.spawn(['sh', '-c', script, process.execPath, stage.bin, ...words.split(' ')])
+    return (words: string) => stage.spawn(['sh', '-c', script, node, stage.bin, ...words.split(' ')])
   }
 
   test.each([

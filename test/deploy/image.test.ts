@@ -158,7 +158,7 @@ describe('from the real tarball', () => {
 
   test.for(MANAGERS)(
     'image - a project of $manager ($origin) keeps its locked versions',
-    { tags: ['node-24', 'npm-11'] },
+    { tags: ['node-26', 'npm-11'] },
     async ({ manager, run, init, fields }) => {
       await using project = new Project()
       const registry = (await shell('npm config get registry')).trim()

@@ -34,9 +34,9 @@ const FILES = {
 
 for (const { name, tags, node } of [
   { name: 'this Node.js', tags: ['ci'], node: process.execPath },
+  { name: 'Node.js 20', tags: ['ci', 'node-20'], node: program('node-20', 'node') },
   { name: 'Node.js 22', tags: ['node-22'], node: program('node-22', 'node') },
   { name: 'Node.js 24', tags: ['ci', 'node-24'], node: program('node-24', 'node') },
-  { name: 'Node.js 26', tags: ['node-26'], node: program('node-26', 'node') },
 ])
   describe(`on ${name}`, { tags }, () => {
     async function run(...args: string[]): Promise<string[]> {
@@ -67,7 +67,7 @@ for (const { name, tags, node } of [
     })
 
     // Node.js 20 lacks the flag.
-    if (node !== process.execPath)
+    if (node === process.execPath ? !process.version.startsWith('v20.') : !tags.includes('node-20'))
       test('heap - the limits follow --max-old-space-size-percentage', async () => {
         const flag = '--max-old-space-size-percentage=7.5'
         const [total] = await run(
@@ -83,8 +83,8 @@ for (const { name, tags, node } of [
       expect(await run('leak.js')).toEqual(['ERR_WORKER_OUT_OF_MEMORY'])
     })
 
-    // The larger heap is slow to fill, so only the version of the images gets it.
-    for (const heapMb of tags.includes('node-24') ? [64, 256] : [64])
+    // The larger heap is slow to fill, so only one version gets it.
+    for (const heapMb of node === process.execPath ? [64, 256] : [64])
       test(`heap - a full server with ${heapMb} MiB refuses writes`, { tags: ['full'] }, async () => {
         await using project = new Project()
         const bin = join(root, 'packages/server/dist/program/bin.cjs')

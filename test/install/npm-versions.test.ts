@@ -24,7 +24,7 @@ test.each(['own-service', 'getting-started', 'installing'])(
 )
 
 for (const npm of ['npm-10', 'npm-11', 'npm-12'] as const)
-  describe(`with ${npm}`, { tags: ['node-24', npm], timeout: 900_000 }, () => {
+  describe(`with ${npm}`, { tags: ['node-26', npm], timeout: 900_000 }, () => {
     test('install - the tarball runs a job, in a project and globally', async () => {
       await using project = new Project()
       const tarball = await project.pack('--no-parts')
@@ -60,7 +60,7 @@ for (const npm of ['npm-10', 'npm-11', 'npm-12'] as const)
 
 test(
   "install - npm 12 accepts the README's git command, and npm ci with the guide's setting",
-  { tags: ['ci', 'node-24', 'npm-12'] },
+  { tags: ['ci', 'node-26', 'npm-12'] },
   async () => {
     await using project = new Project()
     // A stand-in saves two builds.

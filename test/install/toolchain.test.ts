@@ -1,4 +1,4 @@
-// @module-tag node-24
+// @module-tag node-26
 // @module-tag npm-12
 
 import { afterAll, beforeAll, expect, test } from 'vitest'

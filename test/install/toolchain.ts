@@ -7,9 +7,9 @@ import type { Project } from './project.ts'
 
 export type Npm = 'npm-10' | 'npm-11' | 'npm-12'
 
-/** A `PATH` with Node.js 24 and this npm. The test needs the tags of both programs. */
+/** A `PATH` with Node.js 26 and this npm. The test needs the tags of both programs. */
 export function pathWith(npm: Npm): string {
-  const folders = [`${npm}/node_modules/.bin`, 'node-24/bin'].map(path => join(root, '.cache/programs', path))
+  const folders = [`${npm}/node_modules/.bin`, 'node-26/bin'].map(path => join(root, '.cache/programs', path))
   const inherited = process.env['PATH']!.split(delimiter).filter(path => !path.endsWith('node_modules/.bin'))
   return [...folders, ...inherited].join(delimiter)
 }

@@ -43,7 +43,7 @@ const WAYS = [
   },
   {
     way: 'a git URL, with npm 12',
-    tags: ['full', 'node-24', 'npm-12'],
+    tags: ['full', 'node-26', 'npm-12'],
     ...locally,
     install: async (project: Project) =>
       runWith('npm-12', project, gitInstallLine(await commitSources(project))),

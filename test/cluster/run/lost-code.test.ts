@@ -10,7 +10,7 @@ import { program } from '../../support/programs.ts'
 
 const NODES = [
   { name: 'this Node.js', tags: [], path: () => process.execPath },
-  ...[22, 24, 26].map(major => ({
+  ...[20, 22, 24].map(major => ({
     name: `Node.js ${major}`,
     tags: [`node-${major}`],
     path: () => program(`node-${major}`, 'node'),

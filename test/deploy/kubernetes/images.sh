@@ -1,6 +1,6 @@
 #!/bin/sh
 # Runs in its own mount namespace, and pulls no image.
-#   images.sh FOLDER base NODE_PREFIX       makes stand-ins for node:24-slim and for the image of a pod's sandbox
+#   images.sh FOLDER base NODE_PREFIX       makes stand-ins for node:26-slim and for the image of a pod's sandbox
 #   images.sh FOLDER build NAME ARGUMENTS…  builds like `docker build --tag NAME`
 # Images for the nodes go to FOLDER/archives.
 set -eu
@@ -52,6 +52,6 @@ RUN useradd --uid 1000 node && echo force-unsafe-io >/etc/dpkg/dpkg.cfg.d/no-syn
 ENV PATH=/opt/node/bin:/usr/sbin:/usr/bin NODE_EXTRA_CA_CERTS=/opt/authorities.pem npm_config_update_notifier=false
 CMD ["sleep", "infinity"]
 END
-build docker.io/library/node:24-slim "$context"
-archive docker.io/library/node:24-slim
+build docker.io/library/node:26-slim "$context"
+archive docker.io/library/node:26-slim
 rm -rf "$context"

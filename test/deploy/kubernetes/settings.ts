@@ -12,7 +12,7 @@ export function containerdOf(folder: string, plugins: string): string {
   return `version = 2
 disabled_plugins = ["io.containerd.internal.v1.opt"]
 [plugins."io.containerd.grpc.v1.cri"]
-sandbox_image = "docker.io/library/node:24-slim"
+sandbox_image = "docker.io/library/node:26-slim"
 disable_cgroup = true
 disable_apparmor = true
 restrict_oom_score_adj = true
