@@ -9,12 +9,12 @@ import { fileURLToPath } from 'node:url'
 const root = fileURLToPath(new URL('..', import.meta.url))
 const sources = join(root, 'test/registry/foreign')
 const cache = join(root, '.cache/foreign')
-const LIST_LIBRARIES = 'org.apache.maven.plugins:maven-dependency-plugin:3.8.1:build-classpath'
+const LIST_LIBRARIES = 'org.apache.maven.plugins:maven-dependency-plugin:3.11.0:build-classpath'
 
 const TOOLCHAINS = [
   {
     tag: 'java',
-    needs: 'Maven and a JDK',
+    needs: 'Maven and JDK 25',
     runs: "Spring Cloud, Netflix's Eureka server and Kafka",
     probes: [
       ['mvn', '--version'],
@@ -62,6 +62,7 @@ function buildJava(name, file, profiles) {
     '-J-XX:TieredStopAtLevel=1',
     '-parameters',
     '-proc:none',
+    '--release=25',
     '-cp',
     readFileSync(libraries, 'utf8'),
     '-d',

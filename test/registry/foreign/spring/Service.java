@@ -10,17 +10,18 @@ import org.springframework.boot.ssl.SslBundles;
 import org.springframework.cloud.client.discovery.DiscoveryClient;
 import org.springframework.cloud.client.loadbalancer.LoadBalanced;
 import org.springframework.context.annotation.Bean;
+import org.springframework.http.client.SimpleClientHttpRequestFactory;
 import org.springframework.web.bind.annotation.GetMapping;
 import org.springframework.web.bind.annotation.PathVariable;
 import org.springframework.web.bind.annotation.RestController;
-import org.springframework.web.client.RestTemplate;
+import org.springframework.web.client.RestClient;
 
 /** An ordinary service. Its class path decides whether it uses Consul, Eureka or ZooKeeper. */
 @EnableAutoConfiguration
 @RestController
 public class Service {
   @Value("${spring.application.name}") String name;
-  @Autowired RestTemplate rest;
+  @Autowired RestClient.Builder rest;
   @Autowired DiscoveryClient discovery;
 
   public static void main(String[] args) {
@@ -30,9 +31,9 @@ public class Service {
 
   @Bean
   @LoadBalanced
-  static RestTemplate rest(SslBundles bundles) {
+  static RestClient.Builder rest(SslBundles bundles) {
     SSLContext.setDefault(bundles.getBundle("test").createSslContext());
-    return new RestTemplate();
+    return RestClient.builder().requestFactory(new SimpleClientHttpRequestFactory());
   }
 
   @GetMapping("/name")
@@ -43,7 +44,7 @@ public class Service {
   @GetMapping("/call/{service}")
   String call(@PathVariable String service) {
     try {
-      return rest.getForObject("http://" + service + "/name", String.class);
+      return rest.build().get().uri("http://" + service + "/name").retrieve().body(String.class);
     } catch (RuntimeException error) {
       return error.toString();
     }
