@@ -22,7 +22,7 @@ const RUNS = [
 
 for (const { name, tags, node } of RUNTIMES) {
   for (const { file, title, env: own, needs = [] } of RUNS) {
-    const isFull = name === 'Node.js 26' || needs.length > 0
+    const isFull = name === 'Node.js 24' || needs.length > 0
     const options = { tags: [...(isFull ? [] : ['ci']), ...tags, ...needs], timeout: 120_000 }
     test(`service ${title}, on ${name}`, options, async () => {
       await using server = await inMemoryServer()

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { createServer as createTcpServer } from 'node:net'
@@ -20,6 +21,14 @@ async function scene(context, handle = (_request, response) => response.end('ok'
   const server = createServer({ keepAliveTimeout: 600_000 }, handle)
   server.on('connection', socket => sockets.push(socket)).on('request', ({ url }) => urls.push(url))
   return { ...(await serviceAt(context, { port: await listen(context, server) })), server, sockets, urls }
+}
+
+/** The server never reads that request. Node.js 26 would notice an earlier close, and open another connection. */
+function closeAtNextRequest(socket) {
+  subscribe('http.client.request.start', function close() {
+    unsubscribe('http.client.request.start', close)
+    socket.destroy()
+  })
 }
 
 const untilCollected = condition => eventually(() => (globalThis.gc(), condition()), { timeoutMs: 60_000 })
@@ -54,11 +63,13 @@ for (const call of ['fetch', 'fetchLeader']) {
   void test(`${call} never repeats a POST on a connection that the server has just closed`, async context => {
     const { shop, sockets, urls } = await scene(context)
     await shop[call]('/first')
-    sockets[0].destroy()
+    closeAtNextRequest(sockets[0])
     await assert.rejects(shop[call]('/lost', POST), { code: 'SERVICE_UNAVAILABLE', outcome: 'unknown' })
     await shop[call]('/second')
-    sockets[1].destroy()
-    if (call === 'fetchLeader') await shop[call]('/repeated')
+    if (call === 'fetchLeader') {
+      closeAtNextRequest(sockets[1])
+      await shop[call]('/repeated')
+    }
     assert.deepEqual(urls, ['/first', '/second', ...(call === 'fetchLeader' ? ['/repeated'] : [])])
   })
 
