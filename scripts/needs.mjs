@@ -3,6 +3,7 @@
 
 import { execFile, execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
+import { machine } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
@@ -130,7 +131,7 @@ function debianImage(folder, ...packages) {
     requires: 'Debian',
     canProvide: isDebian,
     // This file belongs to the most recently added package, so an outdated image is rebuilt.
-    isThere: () => existsSync(join(cache, folder, 'usr/bin/getent')),
+    isThere: () => existsSync(join(cache, folder, `usr/lib/${machine()}-linux-gnu/libatomic.so.1`)),
   }
 }
 

@@ -6,7 +6,7 @@ target=$1
 shift
 
 unpack $(apt install --simulate --no-install-recommends \
-  systemd systemd-container base-files bash dash coreutils grep libc-bin passwd util-linux libstdc++6 "$@" |
+  systemd systemd-container base-files bash dash coreutils grep libc-bin passwd util-linux libstdc++6 libatomic1 "$@" |
   awk '$1 == "Inst" { print $2 }')
 rm -rf "$folder/usr/share/doc" "$folder/usr/share/man" "$folder/usr/share/locale"
 
