@@ -251,6 +251,7 @@ test('hub - large values, calls and znodes stay below three quarters of the memo
   const queue = cluster.queue('q')
   const peakMib = () =>
     Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${scene.hub.pid}/status`, 'utf8'))![1]) / 1024
+  const idleMib = peakMib()
   const huge = 'x'.repeat(50 * MIB)
   const [task, job] = await Promise.all([queue.add('size', huge), cluster.submit('size', ['ab', huge])])
   const backup = await scene.command('backup', join(folder.path, 'backup'))
@@ -260,8 +261,8 @@ test('hub - large values, calls and znodes stay below three quarters of the memo
   await queue.work({ size: text => text.length, echo: text => text }, { concurrency: 4 })
   expect(await task.result()).toBe(huge.length)
   expect(new Set((await all(job.results())).map(({ value }) => value))).toEqual(new Set([2, huge.length]))
-  // An idle hub has 100 MiB. Copies of whole values would add 200 MiB.
-  expect(peakMib()).toBeLessThan(200)
+  // Depending on Node.js, the hub grows by 75 to 95 MiB. Each copy of a whole value would add 50 MiB.
+  expect(peakMib() - idleMib).toBeLessThan(120)
 
   const paths = await fillWithZnodes(cluster.zk)
   await eventually(() => scene.log.includes(FULL_MEMORY))
