@@ -11,6 +11,7 @@ import { seeds } from '../support/seeds.ts'
 const OPTIONS = { tags: ['postgres', 'pg'], timeout: 900_000 }
 const PATIENCE = { timeoutMs: 120_000, everyMs: 100 }
 const FOLDER = '/service-shards/counters'
+const EVEN_SHARE = Math.floor(256 / 3)
 const KEYS = Array.from({ length: 24 }, (_, index) => `key-${index}`)
 const FAULTS = ['kill', 'freeze', 'partition', 'hubCrash', 'stop'] as const
 /** Each key gets an increment at this interval, even if the last one still waits. */
@@ -73,7 +74,8 @@ async function runFaults(seed: number, faults: readonly Fault[], rewrite?: (code
   }
   const replicas = await Promise.all([0, 1, 2].map(startReplica))
   const owners = async (): Promise<string[]> => JSON.parse(String((await cluster.zk.getData(FOLDER)).data))
-  const owns = async ({ pid }: TestProcess) => (await owners()).some(owner => owner.includes(`:${pid}-`))
+  const owns = async ({ pid }: TestProcess, shards = 1) =>
+    (await owners()).filter(owner => owner.includes(`:${pid}-`)).length >= shards
 
   const history: Increment[] = []
   const pending: Promise<void>[] = []
@@ -107,14 +109,15 @@ async function runFaults(seed: number, faults: readonly Fault[], rewrite?: (code
     await eventually(async () => !(await owns(child)), PATIENCE)
     await untilAllServe()
   }
-  const untilAllOwn = (): Promise<unknown> =>
+  const untilAllOwn = (shards = 1): Promise<unknown> =>
     eventually(
-      async () => (await Promise.all(replicas.map(({ child }) => owns(child)))).every(Boolean),
+      async () => (await Promise.all(replicas.map(({ child }) => owns(child, shards)))).every(Boolean),
       PATIENCE,
     )
 
   try {
-    await untilAllOwn()
+    // A replica that is still receiving its shards may own none of the keys, and its fault would then test nothing.
+    await untilAllOwn(EVEN_SHARE)
     const callers = KEYS.map(keepCalling)
     for (const fault of faults) {
       await untilAllServe()
