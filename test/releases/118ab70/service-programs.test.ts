@@ -3,6 +3,7 @@
 import { createServer } from 'node:http'
 import { eventually, freePort } from '@conclave/testing'
 import { expect, test } from 'vitest'
+import { TODAY } from '../mixed-cluster.ts'
 import { outputOf, printed, programsOf, Stage, statusOf } from '../stage.ts'
 
 const program = programsOf('0.9.0')
@@ -77,6 +78,8 @@ program(
     const before = await eventually(async () => (await check()) === 200 && 200)
     await reportUnreachable(stage, leader.instance.port)
     for (let call = 0; call < 5; call++) expect(await statusOf(`http://${origin}/`)).toBe(200)
+    // The replica tells its agent on another connection, which these calls can overtake.
+    if (stage.checkout === TODAY) await eventually(async () => (await check()) === 503)
     return [before, await check()]
   },
 )
