@@ -1,6 +1,7 @@
 import { createReadStream } from 'node:fs'
 import { addAbortSignal } from 'node:stream'
 import { unreadable } from '@conclave/host/base/text-file'
+import { standardInput } from './standard-input.ts'
 
 /** The bytes that a command reads, and their name in messages. */
 export interface ByteSource {
@@ -17,7 +18,7 @@ export function byteSource(file: string | undefined, signal: AbortSignal): ByteS
   const name = path ?? 'the input'
   async function* read(): AsyncGenerator<Uint8Array> {
     try {
-      yield* addAbortSignal(signal, path === undefined ? process.stdin : createReadStream(path))
+      yield* addAbortSignal(signal, path === undefined ? standardInput() : createReadStream(path))
     } catch (error) {
       signal.throwIfAborted()
       throw unreadable(name, error)

@@ -20,6 +20,7 @@ import {
 import { connectCluster } from '@conclave/host/connect/connect'
 import { startLocalCluster } from '@conclave/host/local-cluster/local-cluster'
 import { showNodeWarnings } from '@conclave/host/local-cluster/node-log'
+import { standardInput } from '../../input/standard-input.ts'
 import { count } from '@conclave/host/base/wording'
 import { warnOfOtherCode } from '../../connecting/compare-code.ts'
 import { checkClusterExists, checkHasNodes } from '../../connecting/existing-cluster.ts'
@@ -83,7 +84,7 @@ export async function runJob(options: RunJobOptions): Promise<void> {
     const draft = await output.abandonUnlessEnded({ keepsLines: true })
     if (draft !== undefined) say(`The results so far are in ${draft}.`)
     // Nobody needs the rest of the input. Its writer must not keep this process alive.
-    if (readsStdin) process.stdin.destroy()
+    if (readsStdin) standardInput().destroy()
   }
 }
 

@@ -16,6 +16,7 @@ import {
   TOKEN_OFFSET_PATH,
 } from '@conclave/protocol'
 import { count } from '@conclave/host/base/wording'
+import { standardInput } from '../../input/standard-input.ts'
 import { LineWriter } from '../../terminal/line-writer.ts'
 import { say, warn } from '../../terminal/output.ts'
 import { TOKENS_RAISED, TOKENS_REFUSED } from '../../terminal/describe-backup.ts'
@@ -149,7 +150,7 @@ async function raiseOrWarn(zk: ZooKeeper, signal: AbortSignal): Promise<void> {
 /** Opens the file only when somebody reads it, so that no error of its stream goes unhandled. */
 async function* chunksOf(file: string): AsyncGenerator<Uint8Array> {
   try {
-    yield* (file === '-' ? process.stdin : createReadStream(file)) as AsyncIterable<Uint8Array>
+    yield* (file === '-' ? standardInput() : createReadStream(file)) as AsyncIterable<Uint8Array>
   } catch (error) {
     throw new UsageError(`cannot read '${file}' (${codeOf(error) ?? messageOf(error)})`, error)
   }

@@ -1,5 +1,6 @@
 import { createInterface } from 'node:readline'
 import { nodeClock, UsageError, type Timer } from '@conclave/core'
+import { standardInput } from '../../../input/standard-input.ts'
 import { say, warn } from '../../../terminal/output.ts'
 import type { Variables } from '../options.ts'
 import { hasWholeToken, MAX_TOKEN_BYTES, parseToken } from './join-token.ts'
@@ -56,7 +57,7 @@ function prompt(question: string): Promise<string> {
 }
 
 function readPipe(isOptional: boolean): Promise<string> {
-  const { stdin } = process
+  const stdin = standardInput()
   return new Promise(resolve => {
     let text = ''
     const finish = (): void => {
