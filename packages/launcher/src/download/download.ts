@@ -1,6 +1,8 @@
+import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import http, { type Agent, type IncomingMessage } from 'node:http'
 import https from 'node:https'
+import type { Socket } from 'node:net'
 import tls from 'node:tls'
 import { codeOf, orAborted, UsageError } from '@conclave/core'
 import { HttpProxyAgent } from 'http-proxy-agent'
@@ -105,7 +107,7 @@ function responseTo(
   // With `false`, Node.js leaves its global agent alone, which may have a proxy of its own.
   const agent: Agent | false =
     proxy !== undefined &&
-    (isSecure ? new HttpsProxyAgent(proxy.url, options) : new HttpProxyAgent(proxy.url, options))
+    (isSecure ? new TunnelAgent(proxy.url, options) : new ForwardingAgent(proxy.url, options))
   return new Promise((resolve, reject) => {
     const client = isSecure ? https : http
     client
@@ -113,6 +115,24 @@ function responseTo(
       .on('proxyConnect', ({ statusCode }: { statusCode: number }) => (progress.tunnelStatus = statusCode))
       .on('error', reject)
   })
+}
+
+class TunnelAgent extends HttpsProxyAgent<string> {
+  override connect(...args: Parameters<HttpsProxyAgent<string>['connect']>): Promise<Socket> {
+    return super.connect(...args).then(afterHandshake)
+  }
+}
+
+class ForwardingAgent extends HttpProxyAgent<string> {
+  override connect(...args: Parameters<HttpProxyAgent<string>['connect']>): Promise<Socket> {
+    return super.connect(...args).then(afterHandshake)
+  }
+}
+
+/** Node.js 26 resets a socket that has unread data when its request gets it, even if the data belong to the TLS handshake. */
+async function afterHandshake(socket: Socket): Promise<Socket> {
+  if (socket instanceof tls.TLSSocket) await once(socket, 'secureConnect')
+  return socket
 }
 
 /** npm's authorities count in addition to those of Node.js. Returns `undefined` if npm has none. */
