@@ -10,15 +10,19 @@ import type { Printer } from './printer.ts'
 import type { Attempt, Crash, ThreadNews, ThreadOutcome } from './run-events.ts'
 import { TaskModuleError } from './task-module-error.ts'
 import { ThreadMemory } from './thread-memory.ts'
-import type { HoldRequest, ThreadCommand, ThreadData, ThreadMessage } from './thread-messages.ts'
+import {
+  UNSETTLED_AWAIT_CODE,
+  type HoldRequest,
+  type ThreadCommand,
+  type ThreadData,
+  type ThreadMessage,
+} from './thread-messages.ts'
 
 /**
  * A terminated thread runs no more JavaScript, but it exits only when a blocking call returns. After this time, the node goes
  * on without it.
  */
 const EXIT_MS = 200
-/** Node.js uses this exit code if a top-level `await` can never settle. */
-const UNSETTLED_AWAIT_CODE = 13
 
 /** The messages that concern more than the thread itself. */
 export type ThreadReport = Extract<

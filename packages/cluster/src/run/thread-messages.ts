@@ -9,6 +9,9 @@ import type { AttemptSpec, Lane, ThreadOutcome } from './run-events.ts'
 import type { StopTerms } from './permit/stop-terms.ts'
 import type { TaskCode } from './task-code.ts'
 
+/** Node.js uses this exit code if a top-level `await` can never settle. */
+export const UNSETTLED_AWAIT_CODE = 13
+
 /** The data that a task thread starts with. */
 export interface ThreadData {
   /** Task modules, as URLs. */
