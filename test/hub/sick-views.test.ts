@@ -107,7 +107,7 @@ test("views - warn before the backlog fills a single hub's memory, and until it 
   )
   const [status, doctor] = await hub.views()
   for (const text of [status.stdout, doctor.stdout, await hub.read('cluster')])
-    expect(text).toMatch(/have reached \d+ % of the hub's memory limit/)
+    expect(text, status.stderr + doctor.stderr).toMatch(/have reached \d+ % of the hub's memory limit/)
   await Promise.all(queues.map(queue => queue.empty()))
   await eventually(async () => (await fill()) < 0.8, PATIENCE)
 })
