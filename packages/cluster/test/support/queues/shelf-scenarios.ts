@@ -36,6 +36,8 @@ export async function simulateShelves(seed: number): Promise<History> {
     await addSleeper(world)
     for (const name of ['q', 'r']) await world.passing(world.producers[0]!.queue(name).configure(settings))
     for (let count = 0; count < 20; count++) act(world, random, false)
+    // Each kind keeps its front in the ledger, and the random tasks alone may fit into those.
+    for (let count = 0; count < 15; count++) world.producers[0]!.add({})
     // A takeover that `act` has planned would start a worker, which runs the backlog before it can move.
     await world.advance(TAKEOVER_MS)
     world.addNode(1, { only: 'leads' })
