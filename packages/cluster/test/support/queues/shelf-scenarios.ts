@@ -20,6 +20,8 @@ import {
 
 /** A shelf has about three tasks. */
 const SHELVES = { ledgerBytes: 2_000, frontBytes: 600, shelfBytes: 600, soonMs: 500 }
+/** Longer than a request pins its task in the ledger. */
+const TOP_UP_MS = 30_000
 const FOLD_LIMITS = { commits: 5, bytes: 1e6, ageMs: FOLD_AGE_MS, shelves: SHELVES }
 
 /** Like `simulateQueues`, with a backlog in a store that fails, loses answers, and answers late. */
@@ -36,12 +38,10 @@ export async function simulateShelves(seed: number): Promise<History> {
     await addSleeper(world)
     for (const name of ['q', 'r']) await world.passing(world.producers[0]!.queue(name).configure(settings))
     for (let count = 0; count < 20; count++) act(world, random, false)
-    // Each kind keeps its front in the ledger, and the random tasks alone may fit into those.
-    for (let count = 0; count < 15; count++) world.producers[0]!.add({})
     // A takeover that `act` has planned would start a worker, which runs the backlog before it can move.
     await world.advance(TAKEOVER_MS)
     world.addNode(1, { only: 'leads' })
-    await world.until(() => store.pages().length === 0 && 'nothing moves to the store')
+    await untilShelved(world)
     for (let count = between(random, 1, 3); count > 0; count--) world.addNode(between(random, 1, 2))
     const failureRate = choose(random, [0, 0.1, 0.5])
     store.fail = () => random() < failureRate && choose(random, [true, 'answer'] as const)
@@ -54,6 +54,20 @@ export async function simulateShelves(seed: number): Promise<History> {
     throw new Error(`seed ${seed}: ${messageOf(cause)}`, { cause })
   }
   return world.history
+}
+
+/** The random tasks may all be pinned or fit into the fronts. The leader then looks again only after the ledger has grown. */
+async function untilShelved(world: QueueWorld): Promise<void> {
+  const { clock } = world.simulated
+  let topUpAtMs = clock.nowMs() + TOP_UP_MS
+  await world.until(() => {
+    if (world.store.pages().length > 0) return false
+    if (clock.nowMs() >= topUpAtMs) {
+      topUpAtMs += TOP_UP_MS
+      for (let count = 0; count < 30; count++) world.producers[0]!.add({})
+    }
+    return 'nothing moves to the store'
+  })
 }
 
 /**
