@@ -191,6 +191,12 @@ test(
         env: NPM,
       })
       cpSync(packed, one.pathOf('/root/old'), { recursive: true })
+      // That release pins older dependencies, which the machine's cache lacks.
+      const [cache, prefix] = [site.project.beside('old-cache'), site.project.beside('old-global')]
+      await shell(`npm install --cache '${cache}' --global --prefix '${prefix}' '${packed}'/*.tgz`, {
+        env: NPM,
+      })
+      cpSync(cache, one.pathOf('/root/.npm'), { recursive: true })
       const made = await one.run(
         'npm install -g ~/old/*.tgz; conclave hub init --address 10.9.0.1:7000 --systemd',
       )
