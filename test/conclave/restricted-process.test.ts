@@ -41,7 +41,8 @@ describe('no home folder', { tags: ['ci', 'root'] }, () => {
     stage.write('v1/app.cjs', 'setInterval(() => {}, 1000)')
     stage.write('v1/apps.json', '{ "name": "app", "script": "app.cjs" }')
     const script = 'unset HOME XDG_DATA_HOME; cd current && exec unshare --user --map-user=54321 "$0" "$@"'
-    return (words: string) => stage.spawn(['sh', '-c', script, process.execPath, stage.bin, ...words.split(' ')])
+    return (words: string) =>
+      stage.spawn(['sh', '-c', script, process.execPath, stage.bin, ...words.split(' ')])
   }
 
   test.each([
