@@ -146,7 +146,9 @@ function putFirstWhenDurable(state: AdmissionState, row: Row): void {
   const { tasks, ready } = state
   const ticket = tasks.tickets[row]!
   const resolve = (): void => {
-    if (tasks.rowOfTicket(ticket) !== row || ready.phaseOf(row) !== Phase.ready) return
+    if (tasks.rowOfTicket(ticket) !== row) return
+    ready.passShelves(row)
+    if (ready.phaseOf(row) !== Phase.ready) return
     ready.turns.putFirst(ready.tracks.get(tasks.kinds[row]!)!.kindQueue, ready.keyOf(row), row)
   }
   state.effects.whenDurable({ type: 'durable', resolve })

@@ -32,17 +32,27 @@ export class KindSibling implements Sibling {
     }
   }
 
+  /**
+   * A task waits only for stored tasks that will outrank it. Any other wait would never end: it holds up the returned
+   * tasks, which then leave the ledger again.
+   */
   awaitsStored(runner: Runner): boolean {
-    const { ready, tasks, load, ports } = this.#state
+    const { ready, tasks, load, pins, ports } = this.#state
     // A full ledger has room for a shelf only after some of its own tasks have run.
     if (!this.hasStored || load.fill >= 1) return false
     const row = ready.turns.next(this.#kindQueue, ports.now())
     // A flow that has begun cannot leave the ledger. So the flow and its children must not wait for millions of new flows.
     if (row === NONE || (tasks.details[row]?.parentId ?? tasks.details[row]?.journal) !== undefined)
       return false
+    // Under limits per key, a debounced task has a key queue of its own, and no shelf has such tasks.
+    if (ready.keyOf(row) !== tasks.details[row]?.key) return false
+    // `runNow` gives a task a position before its place.
+    const place = Math.min(tasks.placeOf(row), ready.turns.positions.of(row))
     for (const { kind } of this.#kindQueue.gate.kindQueues) {
-      const shelf = kind === this.#kindQueue.kind ? undefined : ready.shelfWaits.precedingOf(kind, row)
+      const shelf = kind === this.#kindQueue.kind ? undefined : ready.shelfWaits.precedingOf(kind, row, place)
       if (shelf === undefined || !runner.canRun({ ...kind.kind, needs: kind.kind.needs ?? [] })) continue
+      // The task must not leave meanwhile, or the waits of several kinds could go round in a circle.
+      pins.add(tasks.ids[row]!)
       ready.shelfWaits.blocking.add(shelf)
       return true
     }

@@ -118,6 +118,11 @@ export class ReadyTasks {
     return this.reserved.size > 0 && this.reserved.has(this.#tasks.tickets[row] as Ticket)
   }
 
+  /** Whether the task is ready, and `runNow` has moved it before the others of its key. */
+  isPutFirst(row: Row): boolean {
+    return this.phaseOf(row) === Phase.ready && this.turns.positions.of(row) < 0
+  }
+
   /** Whether a later task may have this task's order key, in the ledger or in the store. */
   hasFollower(row: Row): boolean {
     const key = this.#tasks.orderKeys[row]
@@ -281,7 +286,7 @@ export class ReadyTasks {
     const isMoved = (row: Row): boolean =>
       orderKeys[row] === undefined &&
       (this.phaseOf(row) === Phase.behind ||
-        (this.phaseOf(row) === Phase.ready && this.shelfWaits.holdsForKey(row)))
+        (this.phaseOf(row) === Phase.ready && !this.isPutFirst(row) && this.shelfWaits.holdsForKey(row)))
     for (const row of this.#rowsInOrder(isMoved)) {
       this.withdraw(row)
       this.place(row, nowMs)
@@ -362,7 +367,7 @@ export class ReadyTasks {
     this.turns.push(kindQueue, this.keyOf(row), row)
   }
 
-  /** Lets a task overtake the shelves before it, because a running attempt or a flow waits for it. */
+  /** Lets a task overtake the shelves before it, because of `runNow`, or because a running attempt or a flow waits for it. */
   passShelves(row: Row): void {
     const { orderKeys, details, loans } = this.#tasks
     if (this.phaseOf(row) !== Phase.behind || (orderKeys[row] ?? details[row]?.errand) !== undefined) return

@@ -90,14 +90,14 @@ export class ShelfWaits {
     return this.#hold(row, this.#shelves.indexes.keys.before(fingerprint, priority, tasks.placeOf(row)))
   }
 
-  /** Returns the first shelf of another kind that has an earlier task with this task's key. */
-  precedingOf(kind: KindEntry, row: Row): Shelf | undefined {
+  /** Returns the first shelf of another kind that has a task with this task's key before `place`. */
+  precedingOf(kind: KindEntry, row: Row, place: number): Shelf | undefined {
     const tasks = this.#tasks
     if (!this.#shelves.byKind.has(kind) || tasks.orderKeys[row] !== undefined || this.isStoreDown)
       return undefined
     const { keys } = this.#shelves.indexes
     const fingerprint = keyFingerprint(kind, tasks.details[row]?.key)
-    const before = keys.before(fingerprint, tasks.optionsOf(row).priority ?? 0, tasks.placeOf(row))
+    const before = keys.before(fingerprint, tasks.optionsOf(row).priority ?? 0, place)
     return before === NONE ? undefined : this.#shelves.at(keys.first(fingerprint))
   }
 

@@ -135,7 +135,8 @@ export class Turns {
     }
     this.#keyQueues.push(keyQueue, row)
     if (keyQueue.head === row) this.#align(keyQueue)
-    this.#keyQueues.enter(keyQueue)
+    // The key may have room again before its timer fires. Its other kinds enter too, or this kind would overtake them.
+    if (this.#keyQueues.enter(keyQueue)) for (const other of group.keyQueues) this.#giveTurn(other)
     this.changed.add(kindQueue)
   }
 

@@ -38,6 +38,7 @@ export function shelfStateOf(
 ): ShelfState | undefined {
   if (tasks.kinds[row] === undefined || !canLeave(tasks, row) || pins.has(row, nowMs)) return undefined
   if (ready.isReserved(row) || tasks.deadlineOf(row) <= nowMs + limits.soonMs) return undefined
+  if (ready.isPutFirst(row)) return undefined
   const phase = ready.phaseOf(row)
   if (phase === Phase.ready || phase === Phase.behind) return 'waiting'
   if ((phase === Phase.delayed ? tasks.dueAtMs[row]! : ready.dueAtMsOf(row)) <= nowMs + limits.soonMs)

@@ -25,7 +25,7 @@ const TOP_UP_MS = 30_000
 const FOLD_LIMITS = { commits: 5, bytes: 1e6, ageMs: FOLD_AGE_MS, shelves: SHELVES }
 
 /** Like `simulateQueues`, with a backlog in a store that fails, loses answers, and answers late. */
-export async function simulateShelves(seed: number): Promise<History> {
+export async function simulateShelves(seed: number, { plainTasks = 0 } = {}): Promise<History> {
   const source = seededRandom(seed)
   const random = (): number => source.float()
   await using world = await QueueWorld.start({ seed, foldLimits: FOLD_LIMITS })
@@ -38,6 +38,7 @@ export async function simulateShelves(seed: number): Promise<History> {
     await addSleeper(world)
     for (const name of ['q', 'r']) await world.passing(world.producers[0]!.queue(name).configure(settings))
     for (let count = 0; count < 20; count++) act(world, random, false)
+    for (let count = 0; count < plainTasks; count++) world.producers[0]!.add({})
     // A takeover that `act` has planned would start a worker, which runs the backlog before it can move.
     await world.advance(TAKEOVER_MS)
     world.addNode(1, { only: 'leads' })
