@@ -94,20 +94,22 @@ test("views - warn before the backlog fills a single hub's memory, and until it 
   const tasks = (length: number) =>
     Array.from({ length }, () => ({ task: 't', input: randomBytes(15_000).toString('base64') }))
   await Promise.all(queues.map(queue => queue.pause()))
-  // An add would wait here if the limit came first.
+  // A fold's buffers raise the fill by up to 0.16 for some seconds, so one high reading does not end the adds.
   await eventually(
     async () => {
       const now = await fill()
-      if (now >= 0.85) return true
-      // The metric lags by a second, so the last steps are small.
-      await Promise.all(queues.map(queue => queue.addMany(tasks(now < 0.5 ? 50 : 10))))
-      return false
+      // An add would wait here if the limit came first. The metric lags by a second, so the last steps are small.
+      if (!(now >= 0.85)) {
+        await Promise.all(queues.map(queue => queue.addMany(tasks(now < 0.5 ? 50 : 10))))
+        return false
+      }
+      const [status, doctor] = await hub.views()
+      for (const text of [status.stdout, doctor.stdout, await hub.read('cluster')])
+        expect(text, status.stderr + doctor.stderr).toMatch(/have reached \d+ % of the hub's memory limit/)
+      return true
     },
     { ...PATIENCE, everyMs: 100 },
   )
-  const [status, doctor] = await hub.views()
-  for (const text of [status.stdout, doctor.stdout, await hub.read('cluster')])
-    expect(text, status.stderr + doctor.stderr).toMatch(/have reached \d+ % of the hub's memory limit/)
   await Promise.all(queues.map(queue => queue.empty()))
   await eventually(async () => (await fill()) < 0.8, PATIENCE)
 })
