@@ -193,10 +193,12 @@ test('damaged objects - are named, a repair gives up only their tasks, and one t
   for (const id of lost)
     await expect(cluster.task(id).info()).rejects.toMatchObject({ code: 'TASK_NOT_FOUND' })
 
-  renameSync(returning, scene.path('elsewhere'))
+  // The leader's census withdraws the report of a missing object that is back, possibly before the repair.
+  const original = readFileSync(returning)
+  writeFileSync(returning, 'other')
   await cluster.queue('q').resume()
   expect(await eventually(async () => (await cluster.status()).damage)).toMatchObject([{ path: returning }])
-  renameSync(scene.path('elsewhere'), returning)
+  writeFileSync(returning, original)
   expect(await repairCluster(zk, 'default')).toMatchObject([{ lost: 'nothing, because the object is back' }])
   await expectBacklog(cluster, new Map([...backlog].filter(([id]) => !lost.includes(id))))
   expect((await cluster.status()).damage).toBeUndefined()
