@@ -3,7 +3,8 @@
 
 /**
  * Messages for people that this build words differently, as pairs of old and new source text. The stage replaces them in the
- * release's test files, so that those tests keep their other assertions.
+ * release's tests and their helpers, so that those tests keep their other assertions. A pair may also repair a test
+ * that fails on the release itself.
  *
  * @type {readonly (readonly [string, string])[]}
  */
@@ -16,7 +17,30 @@ export const REWORDED_TEXTS = [
     'picture.getByText(/0 up, v1 \\(restart \\w{8}\\)/)',
     "picture.getByRole('row', { name: /^web\\.0 on \\S+ up v1 \\(restart \\w{8}\\)/ })",
   ],
+  // The size of an idle hub depends on Node.js.
+  ["const huge = 'x'.repeat(50 * MIB)", "const [idleMib, huge] = [peakMib(), 'x'.repeat(50 * MIB)]"],
+  ['expect(peakMib()).toBeLessThan(200)', 'expect(peakMib() - idleMib).toBeLessThan(120)'],
+  // The leader's census withdraws the report of a missing object that is back, possibly before the repair.
+  [
+    "renameSync(returning, scene.path('elsewhere'))",
+    "const original = readFileSync(returning); writeFileSync(returning, 'other')",
+  ],
+  ["renameSync(scene.path('elsewhere'), returning)", 'writeFileSync(returning, original)'],
+  // Node.js 26 notices a close before the request, and opens another connection.
+  [
+    "sockets[0].destroy()\n    await assert.rejects(shop[call]('/lost', POST)",
+    `${closeAtNextRequest('sockets[0]')}\n    await assert.rejects(shop[call]('/lost', POST)`,
+  ],
+  [
+    "sockets[1].destroy()\n    if (call === 'fetchLeader') await",
+    `if (call === 'fetchLeader') ${closeAtNextRequest('sockets[1]')}\n    if (call === 'fetchLeader') await`,
+  ],
 ]
+
+function closeAtNextRequest(socket) {
+  const start = "process.getBuiltinModule('node:diagnostics_channel').channel('http.client.request.start')"
+  return `{ const start = ${start}; start.subscribe(function close() { start.unsubscribe(close); ${socket}.destroy() }) }`
+}
 
 /** @type {readonly { file: string, test: string, reason: string, mayPass?: true }[]} */
 export const EXPECTED_DIFFERENCES = [
