@@ -3,6 +3,7 @@
 import { chmodSync, mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { eventually } from '@conclave/testing'
+import { expect } from 'vitest'
 import { QUICK_JAVA, ThreeHubs } from '../../../bench/support/three-hubs.ts'
 import { buildDiskTools } from '../../hub/sick-machines/support/loop-disk.ts'
 import { TODAY } from '../mixed-cluster.ts'
@@ -49,7 +50,11 @@ program(
     const status = await outputOf(stage.conclave('status'))
     await using cluster = await (await stage.library()).connectCluster({ connect: hubs.url })
     disk.slowDown()
-    for (let write = 0; write < 12; write++) await cluster.zk.create(`/write-${write}`)
+    // In both releases, ZooKeeper drops a follower after 2.5 s. Two slow writes in a row leave only 0.3 s of that.
+    for (let write = 0; write < 12; write++)
+      await cluster.zk
+        .create(`/write-${write}`)
+        .catch(error => expect(error).toMatchObject({ code: 'CONNECTION_LOSS' }))
     const findsDisk = (await findingsOf(stage)).includes('disk')
     disk.repair()
     return { workers: /^workers +(\d+)/m.exec(status)![1], workersInJson: workers.length, findsDisk }
