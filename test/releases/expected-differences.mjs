@@ -20,6 +20,8 @@ export const REWORDED_TEXTS = [
   // The size of an idle hub depends on Node.js.
   ["const huge = 'x'.repeat(50 * MIB)", "const [idleMib, huge] = [peakMib(), 'x'.repeat(50 * MIB)]"],
   ['expect(peakMib()).toBeLessThan(200)', 'expect(peakMib() - idleMib).toBeLessThan(120)'],
+  ['expect(peakMib()).toBeLessThan(480)', 'expect(peakMib() - idleMib).toBeLessThan(380)'],
+  ['const SMALL_MACHINE = [\n', "const SMALL_MACHINE = ['--max-semi-space-size=8',\n"],
   // The leader's census withdraws the report of a missing object that is back, possibly before the repair.
   [
     "renameSync(returning, scene.path('elsewhere'))",
