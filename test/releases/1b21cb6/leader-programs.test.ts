@@ -4,7 +4,7 @@ import { eventually, freePort } from '@conclave/testing'
 import { expect, test } from 'vitest'
 import { programsOf, Stage } from '../stage.ts'
 
-const shop = (work: string): string => `
+const shop = (work: string, registration: object): string => `
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { connectCluster } from 'conclave'
@@ -22,7 +22,7 @@ const server = createServer(async ({ method, url }, response) => {
   response.end()
 }).listen(process.env.PORT, '127.0.0.1')
 const shop = (await connectCluster({ closeOnSignal: true })).service('shop')
-await shop.register(server, { noticeMs: 0 })
+await shop.register(server, ${JSON.stringify(registration)})
 await shop.lead(async ({ signal }) => { ${work} })`
 
 const EXITS_AFTER_TERM = "await once(signal, 'abort'); if (!isStopping) process.exit(1)"
@@ -37,13 +37,15 @@ async function restart(
 ) {
   await stage.server()
   const [cluster, port] = [await stage.connect(), await freePort()]
-  stage.write('app.js', shop(old))
+  // Without a notice period, a replica closes its idle connections while another replica may be writing a request.
+  const registration = path.startsWith('/forward/') ? {} : { noticeMs: 0 }
+  stage.write('app.js', shop(old, registration))
   stage.conclave(`up -n ${replicas} --listen ${port} ${flags}-- node app.js`)
   await eventually(async () => {
     const [{ nodes, copies }] = (await cluster.status()).agents
     return nodes.length === replicas && copies.some(({ leads }) => leads)
   })
-  stage.write('app.js', shop(next))
+  stage.write('app.js', shop(next, registration))
   const stream = await fetch(`http://127.0.0.1:${port}/events`)
   const [command, statuses] = [stage.conclave('restart'), new Set()]
   // A failed release must leave the old replica's streams open.
