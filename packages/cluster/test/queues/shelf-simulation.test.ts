@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { seeds } from '../../../../test/support/seeds.ts'
 import { killShelverAtStep, simulateShelves } from '../support/queues/shelf-scenarios.ts'
 
-test.for(seeds(3, [269201]))(
+test.for(seeds(3, [269201, 683558]))(
   'simulation of shelves - keeps the guarantees under faults, seed %i',
   async seed => {
     const { log } = await simulateShelves(seed)

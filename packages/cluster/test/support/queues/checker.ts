@@ -129,13 +129,15 @@ function* checkResults(
   lives: Map<string, Life>,
   duplicates: Map<string, string>,
 ): Generator<string> {
+  // The retry of a debounced dead letter can move it to a later task, so any end may be a move.
+  const resultsOf = (id: string): unknown[] =>
+    (lives.get(id)?.ends ?? []).flatMap(({ status, value }): unknown[] => {
+      if (status === 'moved') return resultsOf(formatTaskId(Number(value)))
+      return [status === 'succeeded' ? JSON.parse(value) : `TASK_${status.toUpperCase()}`]
+    })
   for (const { task, result, script } of adds) {
     if (task === undefined) continue
-    let life = lives.get(duplicates.get(task.id) ?? task.id)
-    while (life?.ends[0]?.status === 'moved') life = lives.get(formatTaskId(Number(life.ends[0].value)))
-    const recorded = (life?.ends ?? []).map(({ status, value }): unknown =>
-      status === 'succeeded' ? JSON.parse(value) : `TASK_${status.toUpperCase()}`,
-    )
+    const recorded = resultsOf(duplicates.get(task.id) ?? task.id)
     if (!recorded.some(each => isDeepStrictEqual(each, result)))
       yield `add ${script.serial} has the result ${short(result)}, but the log has ${short(recorded)}`
   }
