@@ -88,6 +88,10 @@ test.each(EXCLUSIVE)(
   3_600_000,
 )
 
+test('Schedule - starts no run after a reply that is older than its lease', async () => {
+  await runWithFaults(841_152, RECIPES['Schedule']!(), { ensemble: true })
+})
+
 describe('the runs with faults', () => {
   test.each(Object.entries(FLAWS))('find a recipe that %s', { tags: ['full'] }, async (_, flaw) => {
     const acquire: typeof campaign = (zk, path, signal) => {

@@ -198,6 +198,8 @@ export class Schedule implements AsyncDisposable {
       ...(since === undefined ? {} : { since }),
     }
     await this.#write(lease, running)
+    // The reply may be older than the lease, as after a pause of this process. Another holder may then have run later times.
+    if (!lease.isHeld()) return running
     let end: Pick<ScheduleRecord, 'state' | 'error'> = { state: 'succeeded' }
     try {
       await this.#options.run({ time, attempt, lease, signal })
