@@ -24,7 +24,7 @@ test.each([
   { rollback: true },
   { ...GUIDES, overlap: false },
 ])('supervisor - keeps its invariants under random faults with %j', { tags: ['ci'] }, settings =>
-  forEachSeed(random => runRandomly(new World(random, { settings })), 25, [906_113]),
+  forEachSeed(random => runRandomly(new World(random, { settings })), 25, [358_255, 906_113]),
 )
 
 test('supervisor - a good release follows any faults', { tags: ['ci'] }, () =>

@@ -338,19 +338,23 @@ export class Host {
     if (effects.length > 0 || event.type === 'resolved' || event.type === 'desired')
       this.#hasChanged = this.world.hasChanged = true
     for (const effect of effects) this.#run(effect)
-    for (const effect of effects) if (effect.type === 'drain') this.#checkStop(effect.replica, before, event)
+    const hasFailedRestart = effects.some(effect => effect.type === 'answer' && effect.failure !== undefined)
+    for (const effect of effects)
+      if (effect.type === 'drain') this.#checkStop(effect.replica, before, hasFailedRestart)
     if (effects.some(({ type }) => PROGRESS.has(type))) this.world.onProgress()
   }
 
-  #checkStop({ id }: ReplicaView, routedBefore: readonly SimulatedProcess[], event: SupervisorEvent): void {
+  #checkStop(
+    { id }: ReplicaView,
+    routedBefore: readonly SimulatedProcess[],
+    hasFailedRestart: boolean,
+  ): void {
     const { expectsFailOpen, hasDatabase, options } = this.world
     const process = this.processes.get(id)
     if (!expectsFailOpen || sizeOf(this.supervisor.desire!) === 0 || process === undefined) return
     const overlaps = options.settings?.overlap !== false
-    // A successor that fails as the leader has failed its trial. It must yield to its predecessor, even to an unready one.
-    const report =
-      event.type === 'replica' && event.event.type === 'reported' ? event.event.report : undefined
-    const hasFailedTrial = report?.type === 'resigned' && !process.replica.isInstalled
+    // A successor whose restart has failed, here or on another host, must yield to its predecessor, even to an unready one.
+    const hasFailedTrial = hasFailedRestart && !process.replica.isInstalled
     if (overlaps && process.isFit && routedBefore.includes(process))
       assert(
         this.routed.some(({ isFit }) => isFit || hasFailedTrial),
