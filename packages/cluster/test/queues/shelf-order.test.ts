@@ -60,6 +60,21 @@ describe('the order beside shelves', () => {
     expect(await scene.drain()).toEqual([300, ...upTo(601).filter(at => at !== 300)])
   })
 
+  test('a backlog of tasks after runNow returns to the store, except for those that start first', async () => {
+    const delayed = upTo(300).map(() => ({ delayMs: 3_000_000 }))
+    await using scene = await withBacklog([...plain, ...delayed])
+    for (const { task } of scene.world.history.adds.slice(300)) await scene.world.passing(task!.runNow())
+    await scene.world.advance(15_000)
+    scene.addMore(plain)
+    await scene.world.advance(10_000)
+    // The last adds may stay until the next plan. Each of the two fronts has fewer than 15 tasks.
+    const { stored } = await scene.world.passing(scene.queue.stats())
+    expect(stored!.tasks).toBeGreaterThan(570)
+    const order = await scene.drain()
+    expect(order.slice(0, 5)).toEqual([599, 598, 597, 596, 595])
+    expect(order.toSorted((a, b) => a - b)).toEqual(upTo(900))
+  })
+
   test('runNow puts a task first in a key that twelve kinds have only on shelves', async () => {
     const keyed = upTo(480).map(at => ({ timeoutMs: 9_000 + (at % 12), key: `k${Math.floor(at / 12)}` }))
     await using scene = await withBacklog([...keyed, { task: 'other', key: 'k33', delayMs: 50_000 }])

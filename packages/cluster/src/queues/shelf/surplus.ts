@@ -38,7 +38,6 @@ export function shelfStateOf(
 ): ShelfState | undefined {
   if (tasks.kinds[row] === undefined || !canLeave(tasks, row) || pins.has(row, nowMs)) return undefined
   if (ready.isReserved(row) || tasks.deadlineOf(row) <= nowMs + limits.soonMs) return undefined
-  if (ready.isPutFirst(row)) return undefined
   const phase = ready.phaseOf(row)
   if (phase === Phase.ready || phase === Phase.behind) return 'waiting'
   if ((phase === Phase.delayed ? tasks.dueAtMs[row]! : ready.dueAtMsOf(row)) <= nowMs + limits.soonMs)
@@ -58,9 +57,10 @@ export function findSurplus(
 ): Bundle[] {
   const { tasks, limits } = view
   const byKind = new Map<KindEntry, Record<ShelfState, Row[]> & { bytes: number }>()
+  const keptFirst = keptFirstOf(view)
   for (let row = FIRST_ROW; row < tasks.kinds.length; row++) {
     const state = shelfStateOf(view, row)
-    if (state === undefined) continue
+    if (state === undefined || keptFirst.has(row)) continue
     const kind = tasks.kinds[row]!
     if (!byKind.has(kind)) byKind.set(kind, { waiting: [], delayed: [], dead: [], remembered: [], bytes: 0 })
     const rows = byKind.get(kind)!
@@ -78,6 +78,24 @@ export function findSurplus(
       bundle(view, state, rows[state].filter(mayLeave).sort(byTime)),
     ),
   ])
+}
+
+/**
+ * Returns the tasks that stay because of `runNow`: a shelf would forget their position. They fill at most one front, so
+ * that many such calls cannot fill the ledger.
+ */
+function keptFirstOf({ tasks, ready, limits }: LedgerView): ReadonlySet<Row> {
+  const rows: Row[] = []
+  for (let row = FIRST_ROW; row < tasks.kinds.length; row++) if (ready.isPutFirst(row)) rows.push(row)
+  const { positions } = ready.turns
+  const kept = new Set<Row>()
+  let bytes = 0
+  for (const row of rows.sort((a, b) => positions.of(a) - positions.of(b))) {
+    if (bytes >= limits.frontBytes) break
+    bytes += tasks.sizeOf(row)
+    kept.add(row)
+  }
+  return kept
 }
 
 /**
