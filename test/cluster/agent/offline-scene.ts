@@ -43,10 +43,14 @@ export class OfflineScene extends Stage {
     }
   }
 
-  /** Lets a first agent save its plan, after the `commands`. */
-  async savePlan(agent: TestProcess, ...commands: readonly string[]): Promise<void> {
+  /** Lets a first agent save its plan, after the `command`. Unless that waits for the agent, name a `text` of the new plan. */
+  async savePlan(agent: TestProcess, command?: string, text?: string): Promise<void> {
     await printed(agent, 'Look at it with')
-    for (const command of commands) await this.run(command)
+    if (command !== undefined) await this.run(command)
+    if (text !== undefined)
+      await eventually(() =>
+        expect(this.plans.map(path => readFileSync(path, 'utf8')).join()).toContain(text),
+      )
     await agent.terminate()
   }
 }

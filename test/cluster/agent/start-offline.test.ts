@@ -89,7 +89,7 @@ test('start offline - says why it runs nothing, and then follows the live plan',
   writeFileSync(scene.plans[0]!, '{"format":1,')
   await Promise.all([
     scene.savePlan(stopped!.up(), 'stop stopped'),
-    scene.savePlan(single!.up(), 'scale 1 --name single'),
+    scene.savePlan(single!.up(), 'scale 1 --name single', '"max":1'),
     scene
       .run('hub secrets add old')
       .then(CONCLAVE_CONNECT => scene.savePlan(rotated!.up({ CONCLAVE_CONNECT }))),
