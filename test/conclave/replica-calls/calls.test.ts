@@ -10,7 +10,11 @@ const RULES = 'follow the rules of fetch and of retries'
 const RUNS = [
   { file: 'calls', title: `calls - ${RULES}`, env: { TRANSPORT: 'fetch' } },
   { file: 'calls', title: `calls on node:http - ${RULES}`, env: { TRANSPORT: 'http' } },
-  { file: 'differential', title: 'calls on node:http - equal fetch', env: { SEEDS: seeds(300).join() } },
+  {
+    file: 'differential',
+    title: 'calls on node:http - equal fetch',
+    env: { SEEDS: seeds(300, [67_943]).join() },
+  },
   { file: 'transport', title: 'calls on node:http - look after their connections' },
   {
     file: 'libraries',

@@ -155,6 +155,8 @@ function scenarioOf(seed, otherOrigin) {
   }
   // At the end of a response with `Connection: close`, `fetch` overlooks a missing last chunk.
   if (isUnfinished) last.headers = last.headers.filter(([name]) => name !== 'connection')
+  // `fetch` closes the connection of a redirect, even without a location. It then loses a body that has not arrived yet.
+  if (last.status === 302 && redirect !== 'manual') last.content = encode(CONTENTS[1])
   return {
     call: pick(['fetch', 'fetchLeader']),
     path: pick(PATHS),
