@@ -182,8 +182,12 @@ describe('from the real tarball', () => {
       // With its prefix elsewhere, npx does not read the project's `devEngines`.
       const npx = `npx --yes --prefix ~ --package ${manager}`
       if (init !== undefined) await shell(`rm package.json; ${npx} ${init}`, { cwd: project.folder, env })
+      let initial = readFileSync(join(project.folder, 'package.json'), 'utf8')
+      // `pnpm init` pins pnpm's latest release. The project gets the tested one, so that a new release changes nothing.
+      if (init === 'pnpm init')
+        initial = initial.replaceAll(JSON.parse(initial).packageManager.split('@')[1], manager.split('@')[1]!)
       const manifest = {
-        ...JSON.parse(readFileSync(join(project.folder, 'package.json'), 'utf8')),
+        ...JSON.parse(initial),
         type: 'module',
         ...fields,
         dependencies: { ms: '2.1.1' },
