@@ -37,6 +37,11 @@ export const REWORDED_TEXTS = [
     "sockets[1].destroy()\n    if (call === 'fetchLeader') await",
     `if (call === 'fetchLeader') ${closeAtNextRequest('sockets[1]')}\n    if (call === 'fetchLeader') await`,
   ],
+  // `fetch` loses a large body of a redirect without a location, and Conclave's transport delivers it.
+  [
+    'if (isUnfinished) last.headers',
+    "if (last.status === 302 && redirect !== 'manual') last.content = encode(CONTENTS[1])\n  if (isUnfinished) last.headers",
+  ],
 ]
 
 function closeAtNextRequest(socket) {
