@@ -1,7 +1,7 @@
 // @module-tag apache-zookeeper
 
 import { randomBytes } from 'node:crypto'
-import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, renameSync, rmSync, symlinkSync, unlinkSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { eventually } from '@conclave/testing'
 import { connectCluster } from 'conclave'
@@ -48,6 +48,14 @@ class StorelessHubs extends ThreeHubs {
     renameSync(folder, `${folder}.away`)
     writeFileSync(folder, '')
     return () => (rmSync(folder), renameSync(`${folder}.away`, folder))
+  }
+
+  /** Puts a dangling link in the place of a hub's values, so it lists none and takes none. Returns the repair. */
+  loseFolder(hub: number): () => void {
+    const folder = this.folderOf(hub)
+    rmSync(folder, { recursive: true })
+    symlinkSync(`${folder}.nowhere`, folder)
+    return () => unlinkSync(folder)
   }
 }
 
@@ -100,8 +108,11 @@ describe('storeless hubs', { timeout: 600_000 }, () => {
     const queue = cluster.queue('q')
     const task = await queue.add('size', LARGE, { attempts: 1 })
     const holders = () => HUBS.filter(hub => hubs.valuesOf(hub).length > 0)
-    rmSync(hubs.folderOf(holders()[0]!), { recursive: true })
+    // The hubs would make a new copy within seconds, so `status` could miss the loss.
+    const [keeper] = holders()
+    const repairs = HUBS.filter(hub => hub !== keeper).map(hub => hubs.loseFolder(hub))
     expect(await hubs.untilStatus('1 large value has only one copy')).toContain('may not survive')
+    for (const repair of repairs) repair()
     expect(await hubs.untilStatus(REDUNDANT)).not.toMatch(/store|copy/)
     expect(holders()).toHaveLength(2)
     expect((await hubs.operate('doctor')).output).toContain('no problems')
