@@ -23,6 +23,8 @@ export type NextValue = { readonly value: unknown; readonly text: string } | nul
 interface UnansweredWrite {
   readonly writeId: string
   readonly next: NextValue
+  /** The write that it would directly follow. */
+  readonly after: ConfigState['lastWrite']
 }
 
 /** Somebody else has changed the znodes since they were read. */
@@ -44,7 +46,8 @@ export class ConfigWriter {
 
   /**
    * Replaces the present version by what `decide` returns, or changes nothing if that is `undefined`. Resolves to the version
-   * after that. Calls `decide` again after a race with another writer. If a reply is lost, it looks for the write.
+   * after that. Calls `decide` again after a race with another writer. If a reply is lost, it looks for the write,
+   * and rejects with the outcome `unknown` if the history no longer reaches back to it.
    */
   async change(
     decide: (current: StoredVersion | null) => Promise<NextValue | undefined>,
@@ -52,10 +55,12 @@ export class ConfigWriter {
   ): Promise<StoredVersion | null> {
     const { random } = this.#zk.platform
     const backoff = new Backoff(random)
-    const unanswered: UnansweredWrite[] = []
+    let unanswered: UnansweredWrite[] = []
     for (let delayMs = 0; ; delayMs = backoff.nextDelayMs()) {
       const { state, written } = await this.#readState(unanswered, { delayMs, signal })
       if (written !== undefined) return written
+      // A late request can only succeed until the next write.
+      unanswered = unanswered.filter(({ after }) => writesBetween(after, state.lastWrite) === 0)
       const next = await decide(state.current)
       if (next === undefined) return state.current
       const writeId = uuid(random)
@@ -63,7 +68,8 @@ export class ConfigWriter {
         return await this.#write(state, next, { writeId, signal })
       } catch (error) {
         if (!RACE_CODES.has(codeOf(error) ?? '') && !isTransient(error)) throw error
-        if (error instanceof ZooKeeperError && error.outcome === 'unknown') unanswered.push({ writeId, next })
+        if (error instanceof ZooKeeperError && error.outcome === 'unknown')
+          unanswered.push({ writeId, next, after: state.lastWrite })
       }
     }
   }
@@ -82,7 +88,8 @@ export class ConfigWriter {
           : { state, written: await this.#find(unanswered, state, signal) }
       })
     } catch (cause) {
-      if (unanswered.length === 0) throw cause
+      if (unanswered.length === 0 || (cause instanceof ConnectionLossError && cause.operation === 'set'))
+        throw cause
       throw new ConnectionLossError({ operation: 'set', path: this.#path, outcome: 'unknown', cause })
     }
   }
@@ -97,7 +104,12 @@ export class ConfigWriter {
     if (last !== undefined) return last.next && { ...lastWrite!, ...last.next }
     const kept = await this.#history.list({ signal })
     const found = kept.find(version => unanswered.some(({ writeId }) => writeId === version.writeId))
-    return found?.value === undefined ? found && null : found
+    if (found !== undefined) return found.value === undefined ? null : found
+    if (unanswered.every(({ after }) => showsAllWrites(kept, after, lastWrite))) return undefined
+    throw new ConnectionLossError(
+      { operation: 'set', path: this.#path, outcome: 'unknown' },
+      'the reply was lost, and the history no longer shows whether the write has succeeded',
+    )
   }
 
   async #write(
@@ -148,4 +160,24 @@ export class ConfigWriter {
     const data = next && next.text
     return stat === null ? { op: 'create', path, data, acl } : { op: 'setData', path, data, expectedVersion }
   }
+}
+
+/** Negative if somebody has purged the history. */
+function writesBetween(earlier: ConfigState['lastWrite'], later: ConfigState['lastWrite']): number {
+  return (later?.count ?? 0) - (earlier?.count ?? 0)
+}
+
+/** Whether `kept` and `later` together are all writes after `earlier`. Only then has a write that is not among them failed. */
+function showsAllWrites(
+  kept: readonly StoredVersion[],
+  earlier: ConfigState['lastWrite'],
+  later: ConfigState['lastWrite'],
+): boolean {
+  const count = writesBetween(earlier, later)
+  if (count <= 0) return count === 0
+  const between = kept.filter(
+    ({ version, writeId }) =>
+      writeId !== undefined && version > (earlier?.version ?? 0n) && version < later!.version,
+  )
+  return between.length + 1 === count
 }

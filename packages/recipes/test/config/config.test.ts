@@ -248,6 +248,50 @@ describe('config - writers', () => {
     expect((await ann.get())!.value.maxUsers).toBe(3)
   })
 
+  /** Loses a write of Ann or its reply, while Bob writes `count` times. Returns how her call ends, and the sum. */
+  async function raceWithBob(direction: LinkDirection, count: number, padding = '') {
+    const [own, bob] = [zk, await connect()].map(client => new Config<Limits>(client, 'app/limits'))
+    await own.set({ maxUsers: 0 })
+    loseNext(direction, async () => {
+      for (let i = 0; i < count; i++) await bob.update(limits => ({ ...increment(limits), padding }))
+    })
+    const { outcome = 'ok' } = await soon(own.update(increment)).catch(error => error)
+    return [outcome, (await own.get())!.value.maxUsers]
+  }
+
+  test.for([
+    ['in', 99, ['ok', 100]],
+    ['in', 100, ['unknown', 101]],
+    ['out', 100, ['ok', 101]],
+    ['out', 101, ['unknown', 101]],
+  ] as const)(
+    'end of the history - a write that is lost on the way %s never counts twice after %d others',
+    async ([direction, count, expected]) => {
+      expect(await raceWithBob(direction, count)).toEqual(expected)
+    },
+  )
+
+  test('end of the history - a few large values can push a write with a lost reply out', async () => {
+    expect(await raceWithBob('in', 6, 'x'.repeat(900_000))).toEqual(['unknown', 7])
+  })
+
+  test('purged history - a write with a lost reply has an unknown outcome', async () => {
+    const other = await connect()
+    await ann.set({ maxUsers: 0 })
+    loseNext('in', async () => {
+      const path = '/config-history/config/app/limits'
+      for (const name of (await other.getChildren(path)).children) await other.delete(`${path}/${name}`)
+      await other.delete(path)
+    })
+    await expect(soon(ann.update(increment))).rejects.toMatchObject({
+      code: 'CONNECTION_LOSS',
+      outcome: 'unknown',
+      message:
+        'set /config/app/limits: the reply was lost, and the history no longer shows whether the write has succeeded',
+    })
+    expect((await ann.get())!.value.maxUsers).toBe(1)
+  })
+
   test('late request - it counts once, although the client has given up the connection', async () => {
     loseNext('out')
     expect((await soon(ann.update(increment))).value.maxUsers).toBe(1)
