@@ -14,7 +14,14 @@ export interface ConfigState {
   /** The znode of the value. Without a value, it can still be the parent of other configurations. */
   readonly stat: Stat | null
   /** The last write by any `Config`. `null` if there was none, or if this client may not read the history. */
-  readonly lastWrite: (Omit<StoredVersion, 'value'> & { readonly count: number }) | null
+  readonly lastWrite: LastWrite | null
+}
+
+export interface LastWrite extends Omit<StoredVersion, 'value'> {
+  /** The number of writes since the history was created. */
+  readonly count: number
+  /** Differs after a purge of the history. */
+  readonly historyId: bigint
 }
 
 /** How often to read again if somebody replaces the value meanwhile. */
@@ -33,7 +40,12 @@ export async function readState(
       getData(zk, historyPathOf(path), { signal }).catch(nullIfForbidden),
     ])
     const author = originOf(decodeRecord(mark?.data ?? null, historyPathOf(path)))
-    const lastWrite = mark && { ...timesOf(mark.stat), ...author, count: mark.stat.version }
+    const lastWrite = mark && {
+      ...timesOf(mark.stat),
+      ...author,
+      count: mark.stat.version,
+      historyId: mark.stat.czxid,
+    }
     if (found === null || found.stat.dataLength === 0) {
       return { current: null, stat: found?.stat ?? null, lastWrite }
     }

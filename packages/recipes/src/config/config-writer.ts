@@ -12,19 +12,18 @@ import { Backoff, codeOf, currentActor, sleep, uuid } from '@conclave/core'
 import { parentPath } from '@conclave/protocol'
 import { encodeRecord } from '../record-format.ts'
 import { historyPathOf, type ConfigHistory } from './config-history.ts'
-import { readState, type ConfigState } from './config-state.ts'
+import { readState, type ConfigState, type LastWrite } from './config-state.ts'
 import type { StoredVersion } from './config-version.ts'
 import { readAgain } from './read-again.ts'
 
 /** The value that replaces the present one. `null` deletes it. */
 export type NextValue = { readonly value: unknown; readonly text: string } | null
 
-/** A write whose reply was lost. */
-interface UnansweredWrite {
+interface Write {
   readonly writeId: string
   readonly next: NextValue
   /** The write that it would directly follow. */
-  readonly after: ConfigState['lastWrite']
+  readonly after: LastWrite | null
 }
 
 /** Somebody else has changed the znodes since they were read. */
@@ -55,7 +54,7 @@ export class ConfigWriter {
   ): Promise<StoredVersion | null> {
     const { random } = this.#zk.platform
     const backoff = new Backoff(random)
-    let unanswered: UnansweredWrite[] = []
+    let unanswered: Write[] = []
     for (let delayMs = 0; ; delayMs = backoff.nextDelayMs()) {
       const { state, written } = await this.#readState(unanswered, { delayMs, signal })
       if (written !== undefined) return written
@@ -64,19 +63,22 @@ export class ConfigWriter {
       const next = await decide(state.current)
       if (next === undefined) return state.current
       const writeId = uuid(random)
+      let sent: Write | undefined
       try {
-        return await this.#write(state, next, { writeId, signal })
+        const { acl, after } = await this.#prepare(state, signal)
+        sent = { writeId, next, after }
+        return await this.#write(sent, { stat: state.stat, acl, signal })
       } catch (error) {
         if (!RACE_CODES.has(codeOf(error) ?? '') && !isTransient(error)) throw error
-        if (error instanceof ZooKeeperError && error.outcome === 'unknown')
-          unanswered.push({ writeId, next, after: state.lastWrite })
+        if (sent !== undefined && error instanceof ZooKeeperError && error.outcome === 'unknown')
+          unanswered.push(sent)
       }
     }
   }
 
   /** Reads the state. `written` is the version of an unanswered write that has succeeded. */
   async #readState(
-    unanswered: readonly UnansweredWrite[],
+    unanswered: readonly Write[],
     { delayMs, signal }: { readonly delayMs: number; readonly signal: AbortSignal },
   ): Promise<{ readonly state: ConfigState; readonly written?: StoredVersion | null | undefined }> {
     try {
@@ -96,7 +98,7 @@ export class ConfigWriter {
 
   /** Finds an unanswered write. If a later writer has replaced it, it is in the history. */
   async #find(
-    unanswered: readonly UnansweredWrite[],
+    unanswered: readonly Write[],
     { lastWrite }: ConfigState,
     signal: AbortSignal,
   ): Promise<StoredVersion | null | undefined> {
@@ -112,11 +114,11 @@ export class ConfigWriter {
     )
   }
 
-  async #write(
+  /** Creates what a write needs, and keeps the present value in the history. */
+  async #prepare(
     { current, stat, lastWrite }: ConfigState,
-    next: NextValue,
-    { writeId, signal }: { readonly writeId: string; readonly signal: AbortSignal },
-  ): Promise<StoredVersion | null> {
+    signal: AbortSignal,
+  ): Promise<{ readonly acl: readonly Acl[]; readonly after: LastWrite | null }> {
     const found = await this.#accessList(stat, signal)
     const whole = found.filter(({ scheme, id }) => scheme !== 'digest' || !id.endsWith(':x'))
     // Servers hide password digests from clients without the permission `admin`. If there are only such entries, this client
@@ -127,6 +129,19 @@ export class ConfigWriter {
     // Usually the writer of this value has done so. But it may have died before, or be a program that does not use `Config`.
     if (current?.value !== undefined) await this.#history.append(current, acl, { signal })
     if (stat === null) await this.#zk.ensurePath(parentPath(this.#path), { signal })
+    // Even the first write expects a count, so that it cannot succeed after another write.
+    const after = lastWrite ?? (await readState(this.#zk, this.#path, { signal })).lastWrite
+    return { acl, after }
+  }
+
+  async #write(
+    { writeId, next, after }: Write,
+    {
+      stat,
+      acl,
+      signal,
+    }: { readonly stat: Stat | null; readonly acl: readonly Acl[]; readonly signal: AbortSignal },
+  ): Promise<StoredVersion | null> {
     const author = this.#author ?? currentActor()
     const results = await this.#zk.multi(
       [
@@ -135,7 +150,7 @@ export class ConfigWriter {
           op: 'setData',
           path: historyPathOf(this.#path),
           data: encodeRecord({ author, writeId }),
-          expectedVersion: lastWrite?.count,
+          expectedVersion: after?.count,
         },
       ],
       { signal },
@@ -162,22 +177,21 @@ export class ConfigWriter {
   }
 }
 
-/** Negative if somebody has purged the history. */
-function writesBetween(earlier: ConfigState['lastWrite'], later: ConfigState['lastWrite']): number {
-  return (later?.count ?? 0) - (earlier?.count ?? 0)
+/** `undefined` if the history is unreadable, or has been purged. */
+function writesBetween(earlier: LastWrite | null, later: LastWrite | null): number | undefined {
+  return earlier !== null && earlier.historyId === later?.historyId ? later.count - earlier.count : undefined
 }
 
 /** Whether `kept` and `later` together are all writes after `earlier`. Only then has a write that is not among them failed. */
 function showsAllWrites(
   kept: readonly StoredVersion[],
-  earlier: ConfigState['lastWrite'],
-  later: ConfigState['lastWrite'],
+  earlier: LastWrite | null,
+  later: LastWrite | null,
 ): boolean {
   const count = writesBetween(earlier, later)
-  if (count <= 0) return count === 0
+  if (count === undefined || count === 0) return count === 0
   const between = kept.filter(
-    ({ version, writeId }) =>
-      writeId !== undefined && version > (earlier?.version ?? 0n) && version < later!.version,
+    ({ version, writeId }) => writeId !== undefined && version > earlier!.version && version < later!.version,
   )
   return between.length + 1 === count
 }

@@ -1,4 +1,4 @@
-import { BadVersionError, ZooKeeper } from '@conclave/client'
+import { BadVersionError, ConnectionLossError, ZooKeeper } from '@conclave/client'
 import { UsageError } from '@conclave/core'
 import { Config, InvalidConfigError, listConfigs, type StandardSchemaV1 } from '@conclave/recipes'
 import { settle, SimulatedServer, type LinkDirection, type SimulatedProcess } from '@conclave/testing'
@@ -275,21 +275,51 @@ describe('config - writers', () => {
     expect(await raceWithBob('in', 6, 'x'.repeat(900_000))).toEqual(['unknown', 7])
   })
 
-  test('purged history - a write with a lost reply has an unknown outcome', async () => {
-    const other = await connect()
-    await ann.set({ maxUsers: 0 })
-    loseNext('in', async () => {
-      const path = '/config-history/config/app/limits'
-      for (const name of (await other.getChildren(path)).children) await other.delete(`${path}/${name}`)
-      await other.delete(path)
-    })
-    await expect(soon(ann.update(increment))).rejects.toMatchObject({
-      code: 'CONNECTION_LOSS',
-      outcome: 'unknown',
-      message:
-        'set /config/app/limits: the reply was lost, and the history no longer shows whether the write has succeeded',
-    })
-    expect((await ann.get())!.value.maxUsers).toBe(1)
+  test.for([
+    { before: 0, after: 0 },
+    { before: 0, after: 3 },
+    { before: 1, after: 0 },
+    { before: 1, after: 1 },
+  ])(
+    'purged history - a lost reply after $before writes and before $after has an unknown outcome',
+    async ({ before, after }) => {
+      const other = await connect()
+      const bob = new Config<Limits>(other, 'app/limits')
+      for (let i = 0; i < before; i++) await bob.update(increment)
+      loseNext('in', async () => {
+        const path = '/config-history/config/app/limits'
+        for (const name of (await other.getChildren(path)).children) await other.delete(`${path}/${name}`)
+        await other.delete(path)
+        for (let i = 0; i < after; i++) await bob.update(increment)
+      })
+      await expect(soon(ann.update(increment))).rejects.toMatchObject({
+        code: 'CONNECTION_LOSS',
+        outcome: 'unknown',
+        message:
+          'set /config/app/limits: the reply was lost, and the history no longer shows whether the write has succeeded',
+      })
+      expect((await ann.get())!.value.maxUsers).toBe(before + 1 + after)
+    },
+  )
+
+  test('late request - a first write cannot succeed after others have set and deleted the value', async () => {
+    const bob = new Config<Limits>(await connect(), 'app/limits')
+    const { multi } = zk
+    const late = []
+    zk.multi = async ops => {
+      zk.multi = multi
+      late.push(ops)
+      await bob.set({ maxUsers: 7 })
+      await bob.delete()
+      throw new ConnectionLossError({ outcome: 'unknown' })
+    }
+    const change = async limits => {
+      for (const ops of late.splice(0))
+        await expect(zk.multi(ops)).rejects.toMatchObject({ code: 'BAD_VERSION' })
+      return increment(limits)
+    }
+    expect((await soon(ann.update(change))).value.maxUsers).toBe(1)
+    expect(late).toEqual([])
   })
 
   test('late request - it counts once, although the client has given up the connection', async () => {
