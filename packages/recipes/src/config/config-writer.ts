@@ -1,4 +1,5 @@
 import {
+  BadVersionError,
   ConnectionLossError,
   CREATOR_ALL_ACL,
   isTransient,
@@ -24,6 +25,11 @@ interface Write {
   readonly next: NextValue
   /** The write that it would directly follow. */
   readonly after: LastWrite | null
+}
+
+interface UnansweredWrite extends Write {
+  /** The history has shown that another write took its place. */
+  isOvertaken: boolean
 }
 
 /** Somebody else has changed the znodes since they were read. */
@@ -54,12 +60,11 @@ export class ConfigWriter {
   ): Promise<StoredVersion | null> {
     const { random } = this.#zk.platform
     const backoff = new Backoff(random)
-    let unanswered: Write[] = []
+    const unanswered: UnansweredWrite[] = []
     for (let delayMs = 0; ; delayMs = backoff.nextDelayMs()) {
       const { state, written } = await this.#readState(unanswered, { delayMs, signal })
       if (written !== undefined) return written
-      // A late request can only succeed until the next write.
-      unanswered = unanswered.filter(({ after }) => writesBetween(after, state.lastWrite) === 0)
+      for (const write of unanswered) write.isOvertaken ||= writesBetween(write.after, state.lastWrite) !== 0
       const next = await decide(state.current)
       if (next === undefined) return state.current
       const writeId = uuid(random)
@@ -71,14 +76,14 @@ export class ConfigWriter {
       } catch (error) {
         if (!RACE_CODES.has(codeOf(error) ?? '') && !isTransient(error)) throw error
         if (sent !== undefined && error instanceof ZooKeeperError && error.outcome === 'unknown')
-          unanswered.push(sent)
+          unanswered.push({ ...sent, isOvertaken: false })
       }
     }
   }
 
   /** Reads the state. `written` is the version of an unanswered write that has succeeded. */
   async #readState(
-    unanswered: readonly Write[],
+    unanswered: readonly UnansweredWrite[],
     { delayMs, signal }: { readonly delayMs: number; readonly signal: AbortSignal },
   ): Promise<{ readonly state: ConfigState; readonly written?: StoredVersion | null | undefined }> {
     try {
@@ -98,7 +103,7 @@ export class ConfigWriter {
 
   /** Finds an unanswered write. If a later writer has replaced it, it is in the history. */
   async #find(
-    unanswered: readonly Write[],
+    unanswered: readonly UnansweredWrite[],
     { lastWrite }: ConfigState,
     signal: AbortSignal,
   ): Promise<StoredVersion | null | undefined> {
@@ -107,7 +112,8 @@ export class ConfigWriter {
     const kept = await this.#history.list({ signal })
     const found = kept.find(version => unanswered.some(({ writeId }) => writeId === version.writeId))
     if (found !== undefined) return found.value === undefined ? null : found
-    if (unanswered.every(({ after }) => showsAllWrites(kept, after, lastWrite))) return undefined
+    if (unanswered.every(({ after, isOvertaken }) => isOvertaken || showsAllWrites(kept, after, lastWrite)))
+      return undefined
     throw new ConnectionLossError(
       { operation: 'set', path: this.#path, outcome: 'unknown' },
       'the reply was lost, and the history no longer shows whether the write has succeeded',
@@ -129,9 +135,12 @@ export class ConfigWriter {
     // Usually the writer of this value has done so. But it may have died before, or be a program that does not use `Config`.
     if (current?.value !== undefined) await this.#history.append(current, acl, { signal })
     if (stat === null) await this.#zk.ensurePath(parentPath(this.#path), { signal })
+    if (lastWrite !== null) return { acl, after: lastWrite }
     // Even the first write expects a count, so that it cannot succeed after another write.
-    const after = lastWrite ?? (await readState(this.#zk, this.#path, { signal })).lastWrite
-    return { acl, after }
+    const again = await readState(this.#zk, this.#path, { signal })
+    // A znode that was deleted and created again can have the expected version.
+    if (again.stat?.mzxid !== stat?.mzxid) throw new BadVersionError({ operation: 'set', path: this.#path })
+    return { acl, after: again.lastWrite }
   }
 
   async #write(

@@ -74,6 +74,12 @@ function loseNext(direction: LinkDirection, meanwhile: () => Promise<void> = () 
   }
 }
 
+async function purgeHistory(client: ZooKeeper): Promise<void> {
+  const path = '/config-history/config/app/limits'
+  for (const name of (await client.getChildren(path)).children) await client.delete(`${path}/${name}`)
+  await client.delete(path)
+}
+
 const jsonAt = async (path: string): Promise<unknown> =>
   JSON.parse(String((await zk.getData(path)).data)) as unknown
 
@@ -287,9 +293,7 @@ describe('config - writers', () => {
       const bob = new Config<Limits>(other, 'app/limits')
       for (let i = 0; i < before; i++) await bob.update(increment)
       loseNext('in', async () => {
-        const path = '/config-history/config/app/limits'
-        for (const name of (await other.getChildren(path)).children) await other.delete(`${path}/${name}`)
-        await other.delete(path)
+        await purgeHistory(other)
         for (let i = 0; i < after; i++) await bob.update(increment)
       })
       await expect(soon(ann.update(increment))).rejects.toMatchObject({
@@ -320,6 +324,38 @@ describe('config - writers', () => {
     }
     expect((await soon(ann.update(change))).value.maxUsers).toBe(1)
     expect(late).toEqual([])
+  })
+
+  test('late request - it counts once even if a purge lets it succeed after all', async () => {
+    const other = await connect()
+    const bob = new Config<Limits>(other, 'app/limits')
+    const { multi } = zk
+    let late
+    zk.multi = async ops => {
+      zk.multi = multi
+      late = ops
+      await bob.set({ maxUsers: 7 })
+      await bob.delete()
+      throw new ConnectionLossError({ outcome: 'unknown' })
+    }
+    let calls = 0
+    const change = async limits => {
+      if (++calls === 2) await purgeHistory(other)
+      if (calls === 3) beforeNextWrite(async () => void (await other.multi(late)))
+      return increment(limits)
+    }
+    expect((await soon(ann.update(change))).value.maxUsers).toBe(1)
+  })
+
+  test('first write - it notices that a value of another program was deleted and set meanwhile', async () => {
+    const bob = new Config<Limits>(await connect(), 'app/limits')
+    await zk.ensurePath('/config/app')
+    await zk.create('/config/app/limits', '{"maxUsers":1}')
+    const change = async limits => {
+      if (limits.maxUsers === 1) await bob.delete().then(() => bob.set({ maxUsers: 100 }))
+      return increment(limits)
+    }
+    expect((await soon(ann.update(change))).value.maxUsers).toBe(101)
   })
 
   test('late request - it counts once, although the client has given up the connection', async () => {
