@@ -28,6 +28,8 @@ export const REWORDED_TEXTS = [
     "const original = readFileSync(returning); writeFileSync(returning, 'other')",
   ],
   ["renameSync(scene.path('elsewhere'), returning)", 'writeFileSync(returning, original)'],
+  // A replica reports its instances only after it is up.
+  ['expect(after[1]).toEqual(replicas[1])', 'expect(after[1]).toMatchObject(replicas[1])'],
   // Node.js 26 notices a close before the request, and opens another connection.
   [
     "sockets[0].destroy()\n    await assert.rejects(shop[call]('/lost', POST)",
