@@ -30,6 +30,9 @@ test('model of the guides - a change in the inbox replaces a task while the lead
   )
 })
 
+test('model of the guides - a new leader indexes its shelves before a lower priority can overtake', () =>
+  checkModel(['tasks', 'shelves and no leader', 500], 884_417, 1))
+
 test('model of the guides - a task whose worker is killed does not count as unstarted at its deadline', () =>
   checkModel(['endings', 'one leader', 500], 474_466, 2))
 

@@ -151,7 +151,10 @@ export class QueueMachine {
 
   /** While this is set, no task starts. */
   set isReadingInbox(value: boolean) {
-    this.#state.load.isReadingInbox = value
+    const { load, ready, ports } = this.#state
+    // Other tasks overtake those that wait for the index. One slice completes it for all but large backlogs.
+    if (!value) ready.indexShelves(ports.now())
+    load.isReadingInbox = value
   }
 
   set oldNodes(value: OldNodes) {
@@ -351,7 +354,7 @@ export class QueueMachine {
     const { timers, turns } = state.ready
     const nowMs = state.ports.now()
     if (nowMs >= this.#stampAtMs) state.log.stamp()
-    if (state.ready.shelfWaits.isIndexing) state.ready.indexShelves(nowMs)
+    state.ready.indexShelves(nowMs)
     turns.advance(nowMs)
     state.running.passKeys(nowMs)
     if (nowMs >= this.#stalledChildren.checkAtMs) this.#stalledChildren.check(stalls())

@@ -262,6 +262,7 @@ export class ReadyTasks {
 
   /** See `ShelfWaits.isIndexing`. */
   indexShelves(nowMs: number): void {
+    if (!this.shelfWaits.isIndexing) return
     this.shelfWaits.index()
     if (this.shelfWaits.isIndexing) return
     const isFirstOfKey = (row: Row): boolean => this.#tasks.orderKeys[row]?.head === row
