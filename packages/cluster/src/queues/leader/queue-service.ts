@@ -185,10 +185,10 @@ export class QueueService {
 
   /** Resolves when the dispatcher has the backlogs. Tasks wait for the inbox, which may contain a pause. */
   async start(): Promise<void> {
-    this.machine.isReadingInbox = true
+    this.machine.waitForInbox()
     this.#flush()
     await this.#inbox.catchUp()
-    this.machine.isReadingInbox = false
+    this.machine.allowStarts()
     this.#flush()
     this.#archivist.advance()
     this.#usage.publishSoon()

@@ -149,12 +149,16 @@ export class QueueMachine {
     return this.#state.feeds
   }
 
-  /** While this is set, no task starts. */
-  set isReadingInbox(value: boolean) {
+  /** No task starts until `allowStarts`. */
+  waitForInbox(): void {
+    this.#state.load.isReadingInbox = true
+  }
+
+  allowStarts(): void {
     const { load, ready, ports } = this.#state
     // Other tasks overtake those that wait for the index. One slice completes it for all but large backlogs.
-    if (!value) ready.indexShelves(ports.now())
-    load.isReadingInbox = value
+    ready.indexShelves(ports.now())
+    load.isReadingInbox = false
   }
 
   set oldNodes(value: OldNodes) {
