@@ -30,6 +30,27 @@ test('model of the guides - a change in the inbox replaces a task while the lead
   )
 })
 
+test('model of the guides - a change in the inbox replaces a task although an event follows the change', () => {
+  const stage = {
+    join: 'all',
+    calls: [{ kind: 'waitFor', event: 'x', timeoutMs: 1_800_000 }],
+    isCaught: false,
+  } as const
+  const program = { stages: [stage], failures: 0, isFatal: false }
+  const add = (options: object) =>
+    ({ type: 'add', queue: 'q', tasks: [{ name: 'work', options, program }] }) as const
+  return play(
+    [
+      add({ needs: ['gpu'], debounceKey: 'd' }),
+      { type: 'retry', target: 0 },
+      add({ debounceKey: 'd' }),
+      { type: 'send', target: 1, event: 'x' },
+      add({ debounceKey: 'd' }),
+    ],
+    'no leader',
+  )
+})
+
 test('model of the guides - a new leader indexes its shelves before a lower priority can overtake', () =>
   checkModel(['tasks', 'shelves and no leader', 500], 884_417, 1))
 

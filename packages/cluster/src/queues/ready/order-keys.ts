@@ -53,8 +53,12 @@ export class OrderKeys {
     const tasks = this.#tasks
     const key = tasks.details[row]?.debounceKey
     if (key === undefined || tasks.hasBegun(row)) return NONE
-    const latest = this.latestUntried(tasks.kinds[row]!.queue, key)
-    return latest !== NONE && tasks.placeOf(latest) > tasks.placeOf(row) ? latest : NONE
+    // The later task may have got an event since its add. A retried dead letter replaces nothing.
+    const isLaterAdd = (each: Row): boolean =>
+      tasks.placeOf(each) > tasks.placeOf(row) &&
+      !tasks.hasEndedAttempt(each) &&
+      tasks.details[each]!.errand === undefined
+    return tasks.kinds[row]!.queue.debounceKeys.liveOf(key).find(isLaterAdd) ?? NONE
   }
 
   /** When the first of these blocks ends. */

@@ -220,6 +220,8 @@ class Player {
       case 'send': {
         const handle = this.#choose(action.target, task => isLive(task) && task.program.stages.length > 0)
         if (handle === undefined) return
+        // A new leader replaces a task only when it knows that no worker has it. Until then, the task takes events.
+        if (!system.hasLeader && handle.task.state === 'replaced') return
         const isTaken = model.send(handle.task, action.event, at)
         const error = await this.#real(caller, handle).send(action.event, at).catch(codeOf)
         if (this.#isAnswered || error !== undefined)

@@ -189,10 +189,15 @@ export class TaskTable {
     return this.orderKeys[row]?.text ?? this.details[row]?.debounceKey
   }
 
-  /** Whether a debounced task has had an attempt. A new ticket or a journal shows that. */
+  /** Whether a debounced task has had an attempt or an event, so that no add replaces it. */
   hasBegun(row: Row): boolean {
-    const { place, isUntried, journal } = this.details[row] ?? {}
-    return (place !== undefined && isUntried !== true) || journal !== undefined
+    return this.hasEndedAttempt(row) || this.details[row]?.journal !== undefined
+  }
+
+  /** For a debounced task, a new ticket shows that. */
+  hasEndedAttempt(row: Row): boolean {
+    const { place, isUntried } = this.details[row] ?? {}
+    return place !== undefined && isUntried !== true
   }
 
   fieldsOf(row: Row): TaskFields {

@@ -65,13 +65,13 @@ function runAdd(state: ColdState, row: Row, lookup: Lookup): Shelf | undefined {
 function confirm(state: ColdState, row: Row, atMs: number): void {
   const { tasks } = state
   const [id, { queue }, { debounceKey }] = [tasks.ids[row]!, tasks.kinds[row]!, tasks.details[row]!]
-  const latest = state.ready.order.replacementOf(row)
-  const isOutdated = latest !== NONE
+  const later = state.ready.order.replacementOf(row)
+  const isOutdated = later !== NONE
   const replaced =
     debounceKey === undefined || isOutdated ? NONE : replacedBy(state, queue, debounceKey, atMs)
   if (replaced !== NONE) endTask(state, replaced, ['moved', String(id)])
   state.log.write(['confirm', id])
-  if (isOutdated) endTask(state, row, ['moved', String(tasks.ids[latest])])
+  if (isOutdated) endTask(state, row, ['moved', String(tasks.ids[later])])
   else state.unwritten.hold(row)
 }
 

@@ -28,10 +28,10 @@ export function replacedBy(state: EndingState, queue: QueueEntry, debounceKey: s
 /** Ends a task that has not begun, if a later add has its debounce key. Returns whether it did. */
 export function replaceIfOutdated(state: EndingState, row: Row): boolean {
   const { tasks } = state
-  const latest = state.ready.order.replacementOf(row)
-  if (latest === NONE) return false
+  const later = state.ready.order.replacementOf(row)
+  if (later === NONE) return false
   state.log.beginGroup()
-  endTask(state, row, ['moved', String(tasks.ids[latest])])
+  endTask(state, row, ['moved', String(tasks.ids[later])])
   state.ports.onChange()
   return true
 }
