@@ -1,6 +1,7 @@
 // Deferred commands run as soon as their shelves are back, before any task of these shelves starts. Each
 // command takes effect as of the time at which it was logged.
 
+import type { TaskId } from '../../../base/tasks/task-id.ts'
 import { NONE, type Row } from '../../ledger/structures/columns.ts'
 import { Shelf } from '../../ledger/tasks/shelf.ts'
 import type { TaskCommand } from '../../model/messages.ts'
@@ -8,7 +9,7 @@ import type { DeferredCommand } from '../../shelf/deferred-commands.ts'
 import type { ColdState } from '../../state/queue-state.ts'
 import { addDuplicate } from '../tasks/admission.ts'
 import { removeTask } from '../tasks/dead-letters.ts'
-import { replacedBy } from '../tasks/debouncing.ts'
+import { replacedBy, replaceIfOutdated } from '../tasks/debouncing.ts'
 import { indexDeferred, targetOf } from './deferring.ts'
 import { announce, cancelTask, endTask, leave } from '../tasks/endings.ts'
 import { deliverEvent, eventProblem } from '../journals/events.ts'
@@ -20,13 +21,23 @@ export function restoreDeferred(state: ColdState): void {
   const rows: Row[] = []
   for (let row = 0 as Row; row < tasks.details.length; row++)
     if (tasks.details[row]?.errand !== undefined) rows.push(row)
-  for (const row of rows.sort((a, b) => tasks.placeOf(a) - tasks.placeOf(b)))
-    advance(state, indexDeferred(state, row))
+  rows.sort((a, b) => tasks.placeOf(a) - tasks.placeOf(b))
+  const ids = rows.map(row => tasks.ids[row]!)
+  for (const row of rows) advance(state, indexDeferred(state, row))
+  for (const id of ids) replaceIfConfirmed(state, id)
 }
 
 /** This shelf has returned, or is dropped. */
 export function runDeferred(state: ColdState, shelf: Shelf): void {
-  for (const errand of state.deferred.release(shelf)) advance(state, errand)
+  const errands = state.deferred.release(shelf)
+  for (const errand of errands) advance(state, errand)
+  for (const { id } of errands) replaceIfConfirmed(state, id)
+}
+
+/** Call this after the deferred events and cancellations of the task, which may be older than its replacement. */
+function replaceIfConfirmed(state: ColdState, id: TaskId): void {
+  const row = state.ledger.findLive(id)
+  if (row !== NONE && state.tasks.details[row]?.errand === undefined) replaceIfOutdated(state, row)
 }
 
 function advance(state: ColdState, errand: DeferredCommand): void {
@@ -65,14 +76,12 @@ function runAdd(state: ColdState, row: Row, lookup: Lookup): Shelf | undefined {
 function confirm(state: ColdState, row: Row, atMs: number): void {
   const { tasks } = state
   const [id, { queue }, { debounceKey }] = [tasks.ids[row]!, tasks.kinds[row]!, tasks.details[row]!]
-  const later = state.ready.order.replacementOf(row)
-  const isOutdated = later !== NONE
+  const isOutdated = state.ready.order.replacementOf(row) !== NONE
   const replaced =
     debounceKey === undefined || isOutdated ? NONE : replacedBy(state, queue, debounceKey, atMs)
   if (replaced !== NONE) endTask(state, replaced, ['moved', String(id)])
   state.log.write(['confirm', id])
-  if (isOutdated) endTask(state, row, ['moved', String(tasks.ids[later])])
-  else state.unwritten.hold(row)
+  state.unwritten.hold(row)
 }
 
 function runCommand(state: ColdState, row: Row, command: TaskCommand, lookup: Lookup): Shelf | undefined {
