@@ -44,7 +44,8 @@ test.each([false, true])(
     expect(lines('terms')).toEqual([leader, expect.stringMatching(/^bad /), leader])
     expect(await answers()).toEqual(['one', 'one'])
     link('v2')
-    expect(await restart()).toMatchObject({ code: 0, text: expect.not.stringContaining('no trial') })
+    const second = await restart()
+    expect(second, second.text).toMatchObject({ code: 0, text: expect.not.stringContaining('no trial') })
     expect(lines('terms').slice(3)).toEqual([expect.stringMatching(/^two /)])
   },
 )
