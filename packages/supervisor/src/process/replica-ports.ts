@@ -1,4 +1,6 @@
-import { abortAfter, nodePlatform } from '@conclave/core'
+import { once } from 'node:events'
+import { createServer, type Server } from 'node:net'
+import { abortAfter, codeOf, nodePlatform } from '@conclave/core'
 import { tcpCheck } from '@conclave/discovery'
 
 const PROBE_TIMEOUT_MS = 1_000
@@ -12,17 +14,14 @@ const DEFAULT_RANGE = process.platform === 'linux' ? ([61_000, 65_535] as const)
 /** Gives each replica a port. Replicas are real processes, so this uses the real network. */
 export class ReplicaPorts {
   readonly #range: readonly [first: number, last: number] | undefined
-  /**
-   * Whether the search begins at a random port. All agents of a machine search the default range, and must
-   * not choose the same port.
-   */
-  readonly #startsAtRandom: boolean
-  /** The system sees a port as free until its replica listens. */
-  readonly #taken = new Set<number>()
+  /** All agents of a machine search the default range. They begin at a random port, and mark each port that they take. */
+  readonly #isShared: boolean
+  /** The system sees a port as free until its replica listens, and a worker may never listen. */
+  readonly #taken = new Map<number, Server | undefined>()
 
   constructor(range: readonly [first: number, last: number] | undefined) {
     this.#range = range ?? DEFAULT_RANGE
-    this.#startsAtRandom = range === undefined
+    this.#isShared = range === undefined
   }
 
   /** The size of the range. */
@@ -38,11 +37,12 @@ export class ReplicaPorts {
     }
     const [first, last] = this.#range
     const count = last - first + 1
-    const offset = this.#startsAtRandom ? Math.floor(nodePlatform.random.float() * count) : 0
+    const offset = this.#isShared ? Math.floor(nodePlatform.random.float() * count) : 0
     for (let i = 0; i < count; i++) {
       const port = first + ((offset + i) % count)
       if (!this.#reserve(port)) continue
       try {
+        if (this.#isShared) this.#taken.set(port, await mark(port))
         return await bindBriefly(port)
       } catch {
         this.free(port)
@@ -52,13 +52,30 @@ export class ReplicaPorts {
   }
 
   free(port: number): void {
+    this.#taken.get(port)?.close()
     this.#taken.delete(port)
   }
 
   #reserve(port: number): boolean {
     if (this.#taken.has(port)) return false
-    this.#taken.add(port)
+    this.#taken.set(port, undefined)
     return true
+  }
+}
+
+/**
+ * Rejects if another agent has marked the port. The mark is an abstract socket of Linux. Like a port, it belongs to the network
+ * namespace, and ends with its process.
+ */
+async function mark(port: number): Promise<Server | undefined> {
+  const server = createServer(socket => socket.destroy()).unref()
+  try {
+    await once(server.listen({ path: `\0conclave-replica-port-${port}`, exclusive: true }), 'listening')
+    return server.on('error', () => {})
+  } catch (error) {
+    if (codeOf(error) === 'EADDRINUSE') throw error
+    // A sandbox may forbid such sockets.
+    return undefined
   }
 }
 
