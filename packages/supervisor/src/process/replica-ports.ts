@@ -4,6 +4,7 @@ import { abortAfter, codeOf, nodePlatform } from '@conclave/core'
 import { tcpCheck } from '@conclave/discovery'
 
 const PROBE_TIMEOUT_MS = 1_000
+const SOCKET_NAME_BYTES = 108
 
 /**
  * The default ports lie above the ephemeral ports of Linux, 32768 to 60999. Another socket could take an
@@ -69,8 +70,10 @@ export class ReplicaPorts {
  */
 async function mark(port: number): Promise<Server | undefined> {
   const server = createServer(socket => socket.destroy()).unref()
+  // Node.js 20 pads a shorter name, and later versions do not.
+  const path = `\0conclave-replica-port-${port}`.padEnd(SOCKET_NAME_BYTES, '.')
   try {
-    await once(server.listen({ path: `\0conclave-replica-port-${port}`, exclusive: true }), 'listening')
+    await once(server.listen({ path, exclusive: true }), 'listening')
     return server.on('error', () => {})
   } catch (error) {
     if (codeOf(error) === 'EADDRINUSE') throw error
