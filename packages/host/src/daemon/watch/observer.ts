@@ -1,9 +1,13 @@
+import { isTransient } from '@conclave/client'
 import type { Agent } from '@conclave/cluster'
-import { nodeClock, sleep } from '@conclave/core'
+import { Backoff, nodeClock, nodePlatform, sleep } from '@conclave/core'
 import type { DaemonContext } from '../events.ts'
 
 /** How long the report of a start waits for the dashboard's address. */
 const OBSERVER_TIMEOUT_MS = 10_000
+
+/** Passes each part to `keep`. */
+type Open = (keep: (part: AsyncDisposable) => void) => Promise<void>
 
 /**
  * Runs what `up` does besides supervising, such as its dashboard. These parts need the servers, so they open in the background.
@@ -16,16 +20,11 @@ export class Observer implements AsyncDisposable {
   readonly failed: Promise<never>
   readonly #parts: AsyncDisposable[] = []
 
-  /** `open` passes each part to `keep`. */
-  constructor(
-    agents: readonly Agent[],
-    { emit, signal }: DaemonContext,
-    open: (keep: (part: AsyncDisposable) => void) => Promise<void>,
-  ) {
+  constructor(agents: readonly Agent[], { emit, signal }: DaemonContext, open: Open) {
     const isOffline = agents.some(agent => agent.isOffline)
     const opening = Promise.all(agents.map(({ registered }) => registered)).then(async () => {
       if (isOffline) emit({ type: 'online' })
-      await open(part => this.#parts.unshift(part)).catch((error: unknown) => {
+      await this.#open(open, signal).catch((error: unknown) => {
         if (!isOffline || signal.aborted) throw error
         emit({ type: 'observerFailed', error })
       })
@@ -40,7 +39,25 @@ export class Observer implements AsyncDisposable {
       : Promise.race([opening, sleep(nodeClock, OBSERVER_TIMEOUT_MS, signal).catch(() => {})])
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
+  /** Begins again if the connection or the session is lost half-way. */
+  async #open(open: Open, signal: AbortSignal): Promise<void> {
+    const backoff = new Backoff(nodePlatform.random)
+    for (;;) {
+      try {
+        return await open(part => this.#parts.unshift(part))
+      } catch (error) {
+        if (!isTransient(error)) throw error
+      }
+      await this.#closeParts()
+      await sleep(nodeClock, backoff.nextDelayMs(), signal)
+    }
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#closeParts()
+  }
+
+  async #closeParts(): Promise<void> {
     for (const part of this.#parts.splice(0)) await part[Symbol.asyncDispose]()
   }
 }

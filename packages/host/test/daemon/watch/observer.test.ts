@@ -1,9 +1,12 @@
-import { deferred } from '@conclave/core'
+import { SessionExpiredError } from '@conclave/client'
+import { deferred, UsageError } from '@conclave/core'
 import { expect, test } from 'vitest'
 import { Observer } from '../../../src/daemon/watch/observer.ts'
 
+const agent = { isOffline: false, registered: Promise.resolve(), revoked: deferred().promise }
+const context = { emit: () => {}, signal: new AbortController().signal }
+
 test('up - a shutdown while the dashboard opens is no failure, and closes the open parts', async () => {
-  const agent = { isOffline: false, registered: Promise.resolve(), revoked: deferred().promise }
   const shutdown = new AbortController()
   const events = []
   let isClosed = false
@@ -21,4 +24,22 @@ test('up - a shutdown while the dashboard opens is no failure, and closes the op
   }
   expect(isClosed).toBe(true)
   expect(events).toEqual([])
+})
+
+test('up - a session that expires while the dashboard opens does not end the replicas', async () => {
+  const steps: string[] = []
+  const opened = deferred()
+  await using observer = new Observer([agent], context, async keep => {
+    steps.push('open')
+    keep({ [Symbol.asyncDispose]: async () => void steps.push('close') })
+    if (steps.length === 1) throw new SessionExpiredError()
+    opened.resolve()
+  })
+  await Promise.race([opened.promise, observer.failed])
+  expect(steps).toEqual(['open', 'close', 'open'])
+})
+
+test('up - a lasting error while the dashboard opens ends the command', async () => {
+  await using observer = new Observer([agent], context, () => Promise.reject(new UsageError('wrong token')))
+  await expect(observer.settled).rejects.toThrow('wrong token')
 })
