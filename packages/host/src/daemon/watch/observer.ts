@@ -1,10 +1,19 @@
-import { isTransient } from '@conclave/client'
 import type { Agent } from '@conclave/cluster'
-import { Backoff, nodeClock, nodePlatform, sleep } from '@conclave/core'
+import { Backoff, codeOf, nodeClock, nodePlatform, sleep } from '@conclave/core'
 import type { DaemonContext } from '../events.ts'
 
 /** How long the report of a start waits for the dashboard's address. */
 const OBSERVER_TIMEOUT_MS = 10_000
+
+/** These are codes, because an error that a hub relays loses its class. */
+const OUTAGE_CODES = new Set([
+  'CONNECTION_LOSS',
+  'SESSION_EXPIRED',
+  'OPERATION_TIMEOUT',
+  'REQUEST_TIMEOUT',
+  'THROTTLED',
+  'HUB_UNREACHABLE',
+])
 
 /** Passes each part to `keep`. */
 type Open = (keep: (part: AsyncDisposable) => void) => Promise<void>
@@ -39,14 +48,14 @@ export class Observer implements AsyncDisposable {
       : Promise.race([opening, sleep(nodeClock, OBSERVER_TIMEOUT_MS, signal).catch(() => {})])
   }
 
-  /** Begins again if the connection or the session is lost half-way. */
+  /** Begins again after an outage of the servers or the hub. */
   async #open(open: Open, signal: AbortSignal): Promise<void> {
     const backoff = new Backoff(nodePlatform.random)
     for (;;) {
       try {
         return await open(part => this.#parts.unshift(part))
       } catch (error) {
-        if (!isTransient(error)) throw error
+        if (!OUTAGE_CODES.has(codeOf(error) ?? '')) throw error
       }
       await this.#closeParts()
       await sleep(nodeClock, backoff.nextDelayMs(), signal)

@@ -1,5 +1,5 @@
 import { SessionExpiredError } from '@conclave/client'
-import { deferred, UsageError } from '@conclave/core'
+import { ConclaveError, deferred, UsageError } from '@conclave/core'
 import { expect, test } from 'vitest'
 import { Observer } from '../../../src/daemon/watch/observer.ts'
 
@@ -26,13 +26,16 @@ test('up - a shutdown while the dashboard opens is no failure, and closes the op
   expect(events).toEqual([])
 })
 
-test('up - a session that expires while the dashboard opens does not end the replicas', async () => {
+test.for([
+  ['an expired session', new SessionExpiredError()],
+  ["a hub's outage", new ConclaveError('the hub was away', { code: 'HUB_UNREACHABLE' })],
+] as const)('up - %s while the dashboard opens does not end the replicas', async ([, error]) => {
   const steps: string[] = []
   const opened = deferred()
   await using observer = new Observer([agent], context, async keep => {
     steps.push('open')
     keep({ [Symbol.asyncDispose]: async () => void steps.push('close') })
-    if (steps.length === 1) throw new SessionExpiredError()
+    if (steps.length === 1) throw error
     opened.resolve()
   })
   await Promise.race([opened.promise, observer.failed])
