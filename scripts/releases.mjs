@@ -18,6 +18,7 @@ export const RELEASES = {
   '0.7.0': '1b21cb6',
   '0.8.0': '25b5bb7',
   '0.9.0': '118ab70',
+  '0.10.0': '5672282',
 }
 
 export const PREVIOUS_VERSION = Object.keys(RELEASES).at(-1)
