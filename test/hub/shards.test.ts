@@ -1,7 +1,7 @@
 import { createServer } from 'node:http'
 import { join } from 'node:path'
 import { ApacheEnsemble, eventually, temporaryFolder } from '@conclave/testing'
-import { connectCluster, type ClusterConnection } from 'conclave'
+import { connectCluster, type ClusterClient } from 'conclave'
 import { testCluster } from 'conclave/testing'
 import { expect, onTestFinished, test } from 'vitest'
 import { startHubProcess } from '../../bench/support/hub-process.ts'
@@ -17,7 +17,7 @@ const KEYS = Array.from({ length: 40 }, (_, index) => `key-${index}`)
 
 /** The replica answers with its name. */
 async function serve(
-  cluster: ClusterConnection,
+  cluster: ClusterClient,
   name: string,
   count: number,
   load = (_shard: number): void => {},
@@ -36,14 +36,14 @@ async function serve(
   return { serving: shards.serve() }
 }
 
-async function ownersFor(caller: ClusterConnection): Promise<string[]> {
+async function ownersFor(caller: ClusterClient): Promise<string[]> {
   const ask = async (key: string) =>
     (await caller.service('rooms').fetchOwner(key, `/${key}`, { method: 'POST' })).text()
   return [...new Set(await Promise.all(KEYS.map(ask)))].sort()
 }
 
 /** Two replicas share the shards, and one takes over from the other. */
-async function expectShards(connect: string, count: number, caller?: ClusterConnection): Promise<void> {
+async function expectShards(connect: string, count: number, caller?: ClusterClient): Promise<void> {
   await using a = await connectCluster({ connect })
   await using b = await connectCluster({ connect })
   const [{ serving }] = await Promise.all([serve(a, 'a', count), serve(b, 'b', count)])

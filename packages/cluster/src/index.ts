@@ -52,7 +52,7 @@ export {
   type QueueDefinition,
   type QueueMessages,
 } from './queues/client/queue-definition.ts'
-export type { ClusterClient, ClusterConnection, ClusterWithTopics } from './connect/cluster-connection.ts'
+export type { ClusterClient } from './connect/cluster-connection.ts'
 export type { Cluster, SubmitOptions } from './connect/cluster.ts'
 export { connectCluster, type ConnectClusterOptions } from './node/connect-cluster.ts'
 export type { SingleCopies } from './storage/values/single-copies.ts'

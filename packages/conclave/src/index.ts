@@ -27,7 +27,6 @@ export {
   type CallOptions,
   type Cluster,
   type ClusterClient,
-  type ClusterConnection,
   type ClusterNode,
   type ClusterOptions,
   type ClusterStatus,

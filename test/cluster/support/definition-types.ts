@@ -3,7 +3,7 @@
 import {
   batched,
   defineQueue,
-  type ClusterConnection,
+  type ClusterClient,
   type DefinedContext,
   type DefinedTask,
   type HandlerContext,
@@ -32,7 +32,7 @@ const handlers = {
 }
 const REPORTS = defineQueue<typeof handlers, Messages>('reports')
 
-export async function check(cluster: ClusterConnection): Promise<void> {
+export async function check(cluster: ClusterClient): Promise<void> {
   const queue = cluster.queue(REPORTS)
   await queue.work(handlers)
   await queue.work({ render: async (_month, { waitFor }) => (await waitFor('approved')).by })

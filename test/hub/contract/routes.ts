@@ -1,17 +1,17 @@
 import { temporaryFolder } from '@conclave/testing'
-import { connectCluster, type ClusterConnection } from 'conclave'
+import { connectCluster, type ClusterClient } from 'conclave'
 import { QUICK_JAVA, ThreeHubs } from '../../../bench/support/three-hubs.ts'
 import { hubScene } from '../support/scene.ts'
 
 /** A way to a cluster of its own, with all rights. */
 export interface Route extends AsyncDisposable {
-  connect(): Promise<ClusterConnection>
+  connect(): Promise<ClusterClient>
 }
 
 const logger = { log: () => {} }
 
 function routeTo(connect: string, end: () => unknown): Route {
-  const clusters: ClusterConnection[] = []
+  const clusters: ClusterClient[] = []
   return {
     async connect() {
       const cluster = await connectCluster({ connect, logger })

@@ -1,11 +1,6 @@
 import { closedClusterError, outsideRequests, sheddable, shutdownOf, type ZooKeeper } from '@conclave/client'
 import { Lifecycle } from '@conclave/core'
-import {
-  reportFallenTokens,
-  ServiceTable,
-  type ServiceOptions,
-  type StreamingService,
-} from '@conclave/discovery'
+import { reportFallenTokens, ServiceTable, type Service, type ServiceOptions } from '@conclave/discovery'
 import {
   ApplicationElection,
   Config,
@@ -205,7 +200,7 @@ export abstract class BaseCluster<Tasks> {
     return new Topic(this.zk, name, options)
   }
 
-  service(name: string, options?: ServiceOptions): StreamingService {
+  service(name: string, options?: ServiceOptions): Service {
     return this.#services.get(name, options)
   }
 

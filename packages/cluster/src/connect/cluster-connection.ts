@@ -1,4 +1,4 @@
-import type { Service, ServiceOptions, StreamingService } from '@conclave/discovery'
+import type { Service, ServiceOptions } from '@conclave/discovery'
 import type {
   Config,
   ConfigOptions,
@@ -20,11 +20,17 @@ import type { Queue, QueueOptions } from '../queues/client/queue.ts'
 import type { Cluster } from './cluster.ts'
 
 /**
- * A `Cluster` with locks, elections, configuration and services on the same connection.
+ * What `connectCluster` returns, and the `cluster` of a node or a test cluster. It is a `Cluster` with locks, elections,
+ * configuration, services and topics on the same connection.
  * A name that starts with a slash is a znode path. All clusters on the same servers share these names.
  * These methods send no request, and throw `UsageError`.
+ *
+ * **Do not implement it**, because any release may add members. A function that takes a stub can ask for a
+ * part, such as `Pick<ClusterClient, 'lock'>`.
+ *
+ * @sealed
  */
-export interface ClusterConnection<Tasks = AnyTaskModule> extends Cluster<Tasks> {
+export interface ClusterClient<Tasks = AnyTaskModule> extends Cluster<Tasks> {
   /** Returns a queue with the types of its `defineQueue`. */
   queue<QueueTasks, Messages extends QueueMessages>(
     definition: QueueDefinition<QueueTasks, Messages> & Inferred<QueueTasks>,
@@ -60,16 +66,7 @@ export interface ClusterConnection<Tasks = AnyTaskModule> extends Cluster<Tasks>
    *
    * @example const response = await cluster.service('shop').fetch('/cart')
    */
-  service<Result extends Service = StreamingService>(name: string, options?: ServiceOptions): NoInfer<Result>
-  /** No call uses this overload. With it and the type parameter, a stub of this method may return a plain `Service`. */
-  service<Result extends Service = StreamingService>(
-    name: string,
-    options?: ServiceOptions,
-  ): Service | NoInfer<Result>
-}
-
-/** A `ClusterConnection` with topics. It is a separate type, so that a stub of `ClusterConnection` needs no `topic`. */
-export interface ClusterWithTopics<Tasks = AnyTaskModule> extends ClusterConnection<Tasks> {
+  service(name: string, options?: ServiceOptions): Service
   /**
    * The topic at `/topics/NAME`, which broadcasts messages to all subscribers.
    *
@@ -80,12 +77,3 @@ export interface ClusterWithTopics<Tasks = AnyTaskModule> extends ClusterConnect
     options?: TopicOptions<Message, Input>,
   ): Topic<Message, Input>
 }
-
-/**
- * The whole connection to a cluster: what `connectCluster` returns, and the `cluster` of a node or a test cluster. New programs
- * should use this type. **Do not implement it**, because any release may add members. A function that takes a stub can ask for a
- * part, such as `Pick<ClusterClient, 'lock'>`.
- *
- * @sealed
- */
-export interface ClusterClient<Tasks = AnyTaskModule> extends ClusterWithTopics<Tasks> {}

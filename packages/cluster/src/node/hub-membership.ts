@@ -27,7 +27,7 @@ const UNREGISTER_MS = 1_000
 export function startHubNode<Tasks>(
   resolved: ResolvedJoin,
   shared?: HubConnection,
-): Promise<ClusterNode<Tasks, ClusterClient<Tasks>> & PoolNode> {
+): Promise<ClusterNode<Tasks> & PoolNode> {
   return startMember<Tasks, HubMembership<Tasks>>(resolved, home => new HubMembership(home, shared))
 }
 

@@ -3,7 +3,6 @@ import { warnOfUnused } from '../connect/unused-options.ts'
 import type { HubConnection } from '../hub/application/hub-connection.ts'
 import type { HubService, HubServiceOptions } from '../hub/service/hub-service.ts'
 import type { AnyTaskModule } from '../base/tasks/task.ts'
-import type { ClusterClient } from '../connect/cluster-connection.ts'
 import type { ClusterNode } from './worker/cluster-node.ts'
 import type { PoolNode } from './handlers/handler-node.ts'
 import { resolveJoin, type JoinOptions, type ResolvedJoin } from './worker/options.ts'
@@ -13,9 +12,7 @@ import { resolveJoin, type JoinOptions, type ResolvedJoin } from './worker/optio
  * leader. Resolves when the node has joined. Throws `UsageError`, `TaskModuleError`, and the client's errors if no
  * server can be reached.
  */
-export async function joinCluster<Tasks = AnyTaskModule>(
-  options: JoinOptions,
-): Promise<ClusterNode<Tasks, ClusterClient<Tasks>>> {
+export async function joinCluster<Tasks = AnyTaskModule>(options: JoinOptions): Promise<ClusterNode<Tasks>> {
   const resolved = resolveJoin(options)
   warnOfUnused(options, resolved)
   return loadAndStartNode<Tasks>(resolved)
@@ -25,7 +22,7 @@ export async function joinCluster<Tasks = AnyTaskModule>(
 export async function loadAndStartNode<Tasks>(
   resolved: ResolvedJoin,
   hub?: HubConnection,
-): Promise<ClusterNode<Tasks, ClusterClient<Tasks>> & PoolNode> {
+): Promise<ClusterNode<Tasks> & PoolNode> {
   if (isHubUrl(resolved.connect)) return (await import('./hub-membership.ts')).startHubNode(resolved, hub)
   const { startNode } = await import('./node.ts')
   return startNode<Tasks>(resolved)

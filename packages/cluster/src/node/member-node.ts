@@ -56,9 +56,7 @@ export async function startMember<Tasks, Kind extends Membership<Tasks>>(
 }
 
 /** The life of a node, from its start to its drain. Its `Membership` connects it with the cluster. */
-export class MemberNode<Tasks, Kind extends Membership<Tasks>>
-  implements ClusterNode<Tasks, ClusterClient<Tasks>>, PoolNode
-{
+export class MemberNode<Tasks, Kind extends Membership<Tasks>> implements ClusterNode<Tasks>, PoolNode {
   readonly membership: Kind
   published: Promise<void> = Promise.resolve()
   readonly #options: ResolvedJoin

@@ -14,7 +14,6 @@ import { Candidates } from '../base/members/candidates.ts'
 import { shareSession } from '../base/members/member-process.ts'
 import { checkRuntime } from '../base/link/runtime.ts'
 import { Campaign, type CampaignParts } from './leader/campaign.ts'
-import type { ClusterClient } from '../connect/cluster-connection.ts'
 import type { ClusterNode } from './worker/cluster-node.ts'
 import { StoreGuard } from '../storage/store/store-guard.ts'
 import type { NodeRole } from '../base/members/node-report.ts'
@@ -33,9 +32,7 @@ import { sessionOf } from './node-session.ts'
 import type { ResolvedJoin } from './worker/options.ts'
 import { refuseTwin } from './refuse-twin.ts'
 
-export async function startNode<Tasks>(
-  resolved: ResolvedJoin,
-): Promise<ClusterNode<Tasks, ClusterClient<Tasks>> & PoolNode> {
+export async function startNode<Tasks>(resolved: ResolvedJoin): Promise<ClusterNode<Tasks> & PoolNode> {
   checkRuntime()
   return startMember<Tasks, PeerMembership<Tasks>>(resolved, home => new PeerMembership(home))
 }

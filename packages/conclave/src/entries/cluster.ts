@@ -26,8 +26,6 @@ export {
   type CloseWorkerOptions,
   type Cluster,
   type ClusterClient,
-  type ClusterConnection,
-  type ClusterWithTopics,
   clusterNames,
   type ClusterNode,
   ClusterObserver,

@@ -33,14 +33,7 @@ import { checkKey } from '../shards/shard-key.ts'
 import { ShardOwner } from '../shards/shard-owner.ts'
 import { shardPathsOf, type ShardPaths } from '../shards/shard-records.ts'
 import { ShardRoute } from '../shards/shard-route.ts'
-import type {
-  FindOwnerOptions,
-  OwnerAddress,
-  ShardLease,
-  ShardOptions,
-  StreamingService,
-  StreamingShards,
-} from '../shards/shards.ts'
+import type { FindOwnerOptions, OwnerAddress, ShardLease, ShardOptions, Shards } from '../shards/shards.ts'
 import { isOwnUnchecked } from '../starting-instances.ts'
 import { DrainingServer } from './draining-server.ts'
 import { explainShutdown } from './explain-shutdown.ts'
@@ -52,6 +45,7 @@ import type { ServicePaths } from './ready-candidates.ts'
 import { addressOfServer } from './server-address.ts'
 import { ServiceLeader } from './service-leader.ts'
 import type {
+  Service,
   ServiceFetchInit,
   ServiceLeadOptions,
   ServiceOptions,
@@ -90,8 +84,8 @@ const REGISTER_OPTIONS: OptionNames<ServiceRegisterOptions> = {
   timeoutMs: true,
 }
 
-/** See `StreamingService`. Each part starts at its first use, and ends with the client. */
-export class ConnectedService implements StreamingService {
+/** See `Service`. Each part starts at its first use, and ends with the client. */
+export class ConnectedService implements Service {
   readonly name: string
   readonly #zk: ZooKeeper
   readonly #options: ServiceProviderOptions
@@ -242,7 +236,7 @@ export class ConnectedService implements StreamingService {
     count: number,
     load: (lease: ShardLease) => State | PromiseLike<State>,
     options: ShardOptions<State> = {},
-  ): StreamingShards<State> {
+  ): Shards<State> {
     checkOptions('shards', options, { unload: true, maxConcurrentLoads: true })
     if (this.#shards !== undefined)
       throw new UsageError(

@@ -2,24 +2,20 @@ import { isDeepStrictEqual } from 'node:util'
 import { withDefaults, type ZooKeeper } from '@conclave/client'
 import { UsageError } from '@conclave/core'
 import { recipePath } from '@conclave/recipes'
-import type { StreamingService } from '../shards/shards.ts'
 import { ConnectedService } from './connected-service.ts'
-import type { ServiceOptions } from './service.ts'
+import type { Service, ServiceOptions } from './service.ts'
 
 /** One `Service` for each name, so that all modules of a program share its leadership and its watches. @internal */
 export class ServiceTable {
   readonly #zk: ZooKeeper
-  readonly #entries = new Map<
-    string,
-    { readonly service: StreamingService; readonly options: ServiceOptions }
-  >()
+  readonly #entries = new Map<string, { readonly service: Service; readonly options: ServiceOptions }>()
 
   constructor(zk: ZooKeeper) {
     this.#zk = zk
   }
 
   /** Throws `UsageError`. */
-  get(name: string, options?: ServiceOptions): StreamingService {
+  get(name: string, options?: ServiceOptions): Service {
     const path = recipePath('service', name)
     if (name.indexOf('/') > 0)
       throw new UsageError(`'${name}' is not a valid service name: only an absolute path may contain a slash`)

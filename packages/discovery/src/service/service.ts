@@ -9,6 +9,7 @@ import type { ServiceRequestInit } from '../provider/service-request.ts'
 import type { Registration } from '../registration.ts'
 import type { ServiceDescription } from '../service-description.ts'
 import type { ServiceRegistryOptions } from '../service-registry.ts'
+import type { FindOwnerOptions, OwnerAddress, ShardLease, ShardOptions, Shards } from '../shards/shards.ts'
 
 /** The options of `cluster.service`: those of its provider and of its registry. */
 export interface ServiceOptions extends ServiceProviderOptions, ServiceRegistryOptions {
@@ -74,7 +75,8 @@ export interface ServiceFetchInit extends ServiceRequestInit {
 }
 
 /**
- * The replicas of an HTTP service. They find each other, and elect a leader. A process that only calls the service need not register.
+ * The replicas of an HTTP service. They find each other, elect a leader, and can divide keys among themselves.
+ * A process that only calls the service need not register.
  *
  * @example
  * const shop = cluster.service('shop')
@@ -115,4 +117,32 @@ export interface Service {
    * Put the whole request handler inside one call, because `fetchLeader` repeats the request after that error.
    */
   asLeader<Result>(work: (leadership: Leadership) => Result | Promise<Result>): Promise<Result>
+  /**
+   * Divides all keys into `count` shards, from 1 to 1,024. The count is permanent. Call this once, and then `serve` on the result.
+   * `load` runs whenever this replica gets a shard, and is retried if it throws. Its signal aborts when the shard starts to move.
+   * Sends no request. Throws `UsageError`.
+   *
+   * @example
+   * const rooms = cluster.service('rooms')
+   * const shards = rooms.shards(64, () => new Map<string, string[]>())
+   * await rooms.register(server)
+   * await shards.serve()
+   */
+  shards<State>(
+    count: number,
+    load: (lease: ShardLease) => State | PromiseLike<State>,
+    options?: ShardOptions<State>,
+  ): Shards<State>
+  /**
+   * Sends a request to the owner of the key's shard, and waits while that shard moves. It has the retries and errors of
+   * `fetchLeader`. The caller need not register, or know the count.
+   */
+  fetchOwner(key: string, path: string, init?: ServiceFetchInit): Promise<Response>
+  /**
+   * Returns the address of the owner of the key's shard, for connections that `fetchOwner` cannot carry, such as a WebSocket.
+   * Waits while the shard has no owner. The shard can move at any time, so the owner must still call `asOwner`.
+   *
+   * @example const { host, port, signal } = await cluster.service('rooms').findOwner('lobby')
+   */
+  findOwner(key: string, options?: FindOwnerOptions): Promise<OwnerAddress>
 }

@@ -10,13 +10,7 @@ import { checkCount, checkKey, shardOf } from './shard-key.ts'
 import { lockOf, type ShardPaths } from './shard-records.ts'
 import type { ShardSlot } from './shard-slot.ts'
 import { ShardTenure } from './shard-tenure.ts'
-import type {
-  ShardLease,
-  ShardOptions,
-  ShardServeOptions,
-  StreamingShard,
-  StreamingShards,
-} from './shards.ts'
+import type { ShardLease, ShardOptions, ShardServeOptions, OwnedShard, Shards } from './shards.ts'
 
 const OPTIONS: OptionNames<ShardServeOptions> = { signal: true, drainTimeoutMs: true, preferReachable: true }
 
@@ -30,7 +24,7 @@ export interface ShardOwnerOptions<State> extends ShardOptions<State> {
 }
 
 /** See `Shards`. Like a leader, it resigns in the first step of a shutdown, while its port is still open. */
-export class ShardOwner<State> implements StreamingShards<State> {
+export class ShardOwner<State> implements Shards<State> {
   readonly count: number
   readonly #zk: ZooKeeper
   readonly #options: ShardOwnerOptions<State>
@@ -103,7 +97,7 @@ export class ShardOwner<State> implements StreamingShards<State> {
 
   async asOwner<Result>(
     key: string,
-    work: (owned: StreamingShard<State>) => Result | Promise<Result>,
+    work: (owned: OwnedShard<State>) => Result | Promise<Result>,
   ): Promise<Result> {
     checkKey('asOwner', key)
     if (typeof work !== 'function') throw new UsageError('asOwner needs a key and a function')

@@ -8,7 +8,7 @@ import { Term } from '../service/term.ts'
 import { FailureMark } from './failure-mark.ts'
 import type { LoadQueue, LoadTurn } from './load-queue.ts'
 import { lockOf, type ShardPaths } from './shard-records.ts'
-import type { ShardLease, StreamingShard } from './shards.ts'
+import type { OwnedShard, ShardLease } from './shards.ts'
 import type { Unloader } from './unloader.ts'
 
 /** The next owner holds a request this long while it waits for the lock. The caller's backoff would lengthen the pause. */
@@ -39,7 +39,7 @@ export interface SlotContext<State> {
 
 interface Serving<State> {
   readonly term: Term<Lease>
-  readonly owned: StreamingShard<State>
+  readonly owned: OwnedShard<State>
 }
 
 /** One shard at one replica, from its assignment until it moves away. Each lease in this time has its own term and its own load. */
@@ -160,7 +160,7 @@ export class ShardSlot<State> {
     if (this.phase !== 'failed') this.#enter('loading')
     const startMs = clock.nowMs()
     const watch = this.#watchLoad(term, turn, mark)
-    const loading = (async (): Promise<StreamingShard<State>> => {
+    const loading = (async (): Promise<OwnedShard<State>> => {
       const state = await load({ ...held, shard })
       // An abandoned load still waits in line for a pool, so its success is progress for the loads behind it.
       turn.end('loaded')

@@ -3,7 +3,6 @@
 // One replica at a time runs the `AssignmentMachine` on these states, and writes the list of owners that all others follow.
 
 import type { Lease } from '@conclave/recipes'
-import type { Service, ServiceFetchInit } from '../service/service.ts'
 
 /** The right to one shard. Its `fencingToken` grows with each owner of that shard. */
 export interface ShardLease extends Lease {
@@ -15,10 +14,6 @@ export interface ShardLease extends Lease {
 export interface OwnedShard<State> extends ShardLease {
   /** What the load function has returned for this shard. */
   readonly state: State
-}
-
-/** What the function of `asOwner` gets. */
-export interface StreamingShard<State> extends OwnedShard<State> {
   /**
    * Aborts when the shard starts to move, or its lease is lost. End each event stream and WebSocket on it, so that the client
    * reconnects to the next owner. `signal` aborts only when the lease has ended.
@@ -26,7 +21,7 @@ export interface StreamingShard<State> extends OwnedShard<State> {
   readonly moveSignal: AbortSignal
 }
 
-/** The options of `StreamingService.shards`. */
+/** The options of `Service.shards`. */
 export interface ShardOptions<State> {
   /**
    * Frees what a load has opened. It runs once for each successful load, after the shard's requests have finished, and also after
@@ -40,7 +35,7 @@ export interface ShardOptions<State> {
   readonly maxConcurrentLoads?: number | undefined
 }
 
-/** The options of `StreamingService.findOwner`. */
+/** The options of `Service.findOwner`. */
 export interface FindOwnerOptions {
   /** Ends the wait for an owner. */
   readonly signal?: AbortSignal | undefined
@@ -98,53 +93,4 @@ export interface Shards<State> {
    * Put the whole request handler inside one call, because `fetchOwner` repeats the request after that error.
    */
   asOwner<Result>(key: string, work: (owned: OwnedShard<State>) => Result | Promise<Result>): Promise<Result>
-}
-
-/**
- * A `Service` whose replicas can also divide keys among themselves.
- *
- * @example
- * const rooms = cluster.service('rooms')
- * const shards = rooms.shards(64, () => new Map<string, string[]>())
- * await rooms.register(server)
- * await shards.serve()
- */
-export interface ShardedService extends Service {
-  /**
-   * Divides all keys into `count` shards, from 1 to 1,024. The count is permanent. Call this once, and then `serve` on the result.
-   * `load` runs whenever this replica gets a shard, and is retried if it throws. Its signal aborts when the shard starts to move.
-   * Sends no request. Throws `UsageError`.
-   */
-  shards<State>(count: number, load: (lease: ShardLease) => State | PromiseLike<State>): Shards<State>
-  /**
-   * Sends a request to the owner of the key's shard, and waits while that shard moves. It has the retries and errors of
-   * `fetchLeader`. The caller need not register, or know the count.
-   */
-  fetchOwner(key: string, path: string, init?: ServiceFetchInit): Promise<Response>
-}
-
-/** `Shards` whose requests learn when their shard starts to move. It is a separate type, so that a stub of `Shards` needs no `moveSignal`. */
-export interface StreamingShards<State> extends Shards<State> {
-  /** See `Shards.asOwner`. */
-  asOwner<Result>(
-    key: string,
-    work: (owned: StreamingShard<State>) => Result | Promise<Result>,
-  ): Promise<Result>
-}
-
-/** What `cluster.service` returns: a `ShardedService` whose shards can also hold streams, connections and timers. */
-export interface StreamingService extends ShardedService {
-  /** See `ShardedService.shards`. */
-  shards<State>(
-    count: number,
-    load: (lease: ShardLease) => State | PromiseLike<State>,
-    options?: ShardOptions<State>,
-  ): StreamingShards<State>
-  /**
-   * Returns the address of the owner of the key's shard, for connections that `fetchOwner` cannot carry, such as a WebSocket.
-   * Waits while the shard has no owner. The shard can move at any time, so the owner must still call `asOwner`.
-   *
-   * @example const { host, port, signal } = await cluster.service('rooms').findOwner('lobby')
-   */
-  findOwner(key: string, options?: FindOwnerOptions): Promise<OwnerAddress>
 }

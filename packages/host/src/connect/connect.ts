@@ -133,7 +133,7 @@ interface DefaultConnect {
  */
 export async function joinCluster<Tasks = cluster.AnyTaskModule>(
   options: WithAnyLogger<WithDefaultConnect<cluster.JoinOptions>> & DefaultsOptions,
-): Promise<cluster.ClusterNode<Tasks, cluster.ClusterClient<Tasks>>> {
+): Promise<cluster.ClusterNode<Tasks>> {
   refuseConnectString('joinCluster', options)
   const { options: settings, version } = applyDefaults('joinCluster', options)
   const tasks = [options.tasks ?? []].flat().map(existingTaskModule)

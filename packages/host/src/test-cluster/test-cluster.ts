@@ -1,7 +1,6 @@
 import {
   SkippingClock,
   type AnyTaskModule,
-  type ClusterConnection,
   type ClusterNode,
   type ClusterClient,
   type JoinOptions,
@@ -37,16 +36,13 @@ export interface TestClusterOptions extends Omit<JoinOptions, (typeof RESERVED)[
  * A cluster in the test's process. Its waits throw `TimeoutError` after `timeoutMs` of real time, which is 30,000 by default.
  * It keeps the outcomes of tasks, however much time it skips.
  */
-export interface TestCluster<
-  Tasks = AnyTaskModule,
-  Connection = ClusterConnection<Tasks>,
-> extends AsyncDisposable {
+export interface TestCluster<Tasks = AnyTaskModule> extends AsyncDisposable {
   /** Pass this to the code under test. */
-  readonly cluster: Connection
+  readonly cluster: ClusterClient<Tasks>
   /** For code that calls `connectCluster` or `joinCluster` itself. */
   readonly connect: string
   /** The first leader, and then the workers. */
-  readonly nodes: readonly ClusterNode<Tasks, Connection>[]
+  readonly nodes: readonly ClusterNode<Tasks>[]
   readonly server: InMemoryServer
   /** The time of the queues in milliseconds since 1970. It begins at `Date.now()`, and includes the skipped time. */
   readonly nowMs: number
@@ -75,7 +71,7 @@ export interface TestCluster<
  */
 export async function testCluster<Tasks = AnyTaskModule>(
   options: TestClusterOptions & DefaultsOptions = {},
-): Promise<TestCluster<Tasks, ClusterClient<Tasks>>> {
+): Promise<TestCluster<Tasks>> {
   const { options: settings, version } = applyDefaults('testCluster', options)
   const { workers = 1, awaitSlowSubscribers = false, ...given } = settings
   if (!Number.isInteger(workers) || workers < 1)
@@ -93,7 +89,7 @@ export async function testCluster<Tasks = AnyTaskModule>(
     isStrict: awaitSlowSubscribers,
     logger: given.logger ?? silentLogger,
   })
-  const nodes: ClusterNode<Tasks, ClusterClient<Tasks>>[] = []
+  const nodes: ClusterNode<Tasks>[] = []
   let cluster: ClusterClient<Tasks> | undefined
   const stop = async (): Promise<void> => {
     skipper.close()

@@ -1,6 +1,6 @@
 import type { ZooKeeper } from '@conclave/client'
 import type { Endpoint } from '@conclave/core'
-import type { ClusterConnection } from '../../connect/cluster-connection.ts'
+import type { ClusterClient } from '../../connect/cluster-connection.ts'
 import type { NodeRole } from '../../base/members/node-report.ts'
 import type { AnyTaskModule } from '../../base/tasks/task.ts'
 
@@ -12,7 +12,7 @@ export interface RoleChange {
 }
 
 /** This process as a member of a cluster. */
-export interface ClusterNode<Tasks = AnyTaskModule, Connection = ClusterConnection<Tasks>> {
+export interface ClusterNode<Tasks = AnyTaskModule> {
   readonly id: string
   /** With a hub, this is always `worker`, and the node warns of that once. A `LeaderElection` works everywhere. */
   readonly role: NodeRole
@@ -29,7 +29,7 @@ export interface ClusterNode<Tasks = AnyTaskModule, Connection = ClusterConnecti
   readonly healthProblem?: string | undefined
   readonly zk: ZooKeeper
   /** The cluster, for calls and jobs of this process. It uses the session of the node. */
-  readonly cluster: Connection
+  readonly cluster: ClusterClient<Tasks>
   /** Calls the listener at each change of role, so never with a hub. Returns a function that removes the listener. */
   on(name: 'role', listener: (change: RoleChange) => void): () => void
   /**
