@@ -5,18 +5,13 @@ import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { commandsPage } from './reference/commands.mjs'
-import { defaultsPage } from './reference/defaults.mjs'
 import { root } from './workspaces.mjs'
 
 const NOTICE = '<!-- `npm run reference` writes this page. Change the source instead. -->'
 
 const tools = installTools()
 const { entryPages } = await import(pathToFileURL(join(tools, 'entries.mjs')).href)
-const pages = new Map([
-  ...(await entryPages(root, join(tools, 'pages'))),
-  ['commands.md', commandsPage()],
-  ['defaults.md', defaultsPage()],
-])
+const pages = new Map([...(await entryPages(root, join(tools, 'pages'))), ['commands.md', commandsPage()]])
 for (const [name, text] of pages)
   writeFileSync(
     join(root, 'docs/reference', name),

@@ -82,10 +82,8 @@ export class ZooKeeper extends Operations {
     const { signal, establishTimeoutMs, waitForServer, platform } = this.#options
     if (signal?.aborted === true) throw new AbortedError({ operation: 'connect', cause: signal.reason })
     if (this.#options.closeOnSignal !== false) this.#closeOnSignal(this.#options.closeOnSignal)
-    if (this.#options.closeWebSockets) {
-      const unfollow = followEndlessConnections()
-      this.on('state', ({ state }) => state === 'closed' && unfollow())
-    }
+    const unfollow = followEndlessConnections()
+    this.on('state', ({ state }) => state === 'closed' && unfollow())
     if (!waitForServer) return this.#session.start()
     await new Promise<void>((resolve, reject) => {
       const finish = (error?: Error): void => {

@@ -53,32 +53,16 @@ export interface ConnectOptions {
   readonly drainTimeoutMs?: number | undefined
   /**
    * On SIGTERM, SIGHUP and Ctrl-C, the client closes, and then the process exits with 0. A second signal ends the process at
-   * once. A function runs after the instances have left the registry, and before the rights are handed over. The client waits
-   * for it for up to `drainTimeoutMs`. Default `false`.
+   * once. A function runs after the instances have left the registry, and before the rights are handed over. It gets the
+   * signal, so write `() => app.close()` if `close` takes another argument. The client waits for it for up to `drainTimeoutMs`.
+   * Default `false`.
    */
   readonly closeOnSignal?: boolean | (() => unknown) | ((signal?: NodeJS.Signals) => unknown) | undefined
-  /**
-   * Whether the function of `closeOnSignal` gets the signal, such as `'SIGTERM'`. Then write `() => app.close()` if `close` takes
-   * another argument. Default `false`, and `true` with `defaults`.
-   */
-  readonly passSignal?: boolean | undefined
-  /**
-   * Whether a shutdown ends WebSockets, event streams and Socket.IO's long polls without waiting for them, so that their clients
-   * reconnect. On a registered server they end right after the notice. During `closeOnSignal`, they also end on any other server
-   * when it stops listening, or after one second of the program's function. Default `false`, and `true` with `defaults`.
-   */
-  readonly closeWebSockets?: boolean | undefined
-  /**
-   * Keeps an outage of the servers from filling the stable port of `up --listen`. Once this replica has half of `--max-pending`,
-   * the adds, locks and other calls of open HTTP requests reject with `ConnectionLossError` instead of waiting.
-   * Default `false`, and `true` with `defaults`.
-   */
-  readonly shedLoad?: boolean | undefined
   /**
    * On three hubs, the locks, leaderships and shards of a lost process move after 6.5 s instead of 10 to 14 s. From its first
    * wait for a right, the session sends two heartbeats per second, and the hubs end it when they stop. At most 100 sessions
    * get a short lease, and the others keep their session timeout. Other servers ignore the option. It excludes `session` and
-   * `detach`. Default `false`.
+   * `detach`. A holder that is frozen for 6 s loses its session. Default `false`.
    */
   readonly shortLease?: boolean | undefined
   /** A prefix for every path, after the chroot of the connect string. Default none. */
@@ -167,9 +151,6 @@ export function resolveOptions(options: ConnectOptions, target?: ConnectTarget):
     closeTimeoutMs: shortMs,
     drainTimeoutMs: DRAIN_TIMEOUT_MS,
     closeOnSignal: false,
-    passSignal: false,
-    closeWebSockets: false,
-    shedLoad: false,
     shortLease: false,
     chroot: '/',
     auth: [],
@@ -199,9 +180,7 @@ export function resolveOptions(options: ConnectOptions, target?: ConnectTarget):
   if (!['boolean', 'function'].includes(typeof resolved.closeOnSignal)) {
     throw new UsageError('closeOnSignal must be true, false or a function')
   }
-  for (const name of ['passSignal', 'closeWebSockets', 'shedLoad', 'shortLease'] as const) {
-    if (typeof resolved[name] !== 'boolean') throw new UsageError(`${name} must be true or false`)
-  }
+  if (typeof resolved.shortLease !== 'boolean') throw new UsageError('shortLease must be true or false')
   if (resolved.shortLease && session !== undefined)
     throw new UsageError(
       'shortLease excludes the option session: a short lease cannot move to another client',

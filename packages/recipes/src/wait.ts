@@ -85,7 +85,7 @@ export async function limitedByListener<T>(
   }
 }
 
-/** Like `limited`, for a call that `shedLoad` may shed. @internal */
+/** Like `limited`, for a call that the client may shed. @internal */
 export function limitedCall<T>(
   zk: Pick<ZooKeeper, 'platform'>,
   what: string,

@@ -1,12 +1,4 @@
-import {
-  codeOf,
-  isRecord,
-  messageOf,
-  parseDuration,
-  parseSize,
-  MAX_TIMER_MS,
-  UsageError,
-} from '@conclave/core'
+import { isRecord, parseDuration, parseSize, MAX_TIMER_MS, UsageError } from '@conclave/core'
 
 /** The keys of one object in an ecosystem file. It remembers which of them were read, so that the rest can be reported. */
 export class Fields {
@@ -32,17 +24,6 @@ export class Fields {
 
   warn(sentence: string): void {
     this.warnings.push(`${this.#place}: ${sentence}`)
-  }
-
-  /** Reads a key that 0.8.0 ignores. A wrong value only warns, because that release starts the file. */
-  leniently<Value>(read: () => Value): Value | undefined {
-    try {
-      return read()
-    } catch (error) {
-      if (codeOf(error) !== 'USAGE') throw error
-      this.warnings.push(`${messageOf(error)}, so it has no effect`)
-      return undefined
-    }
   }
 
   /** Returns a value that still counts as unread. */

@@ -1,5 +1,3 @@
-// Reads the log settings of an app. A wrong value only warns, because 0.8.0 starts such a file.
-
 import { resolve } from 'node:path'
 import { expandHome } from '@conclave/core'
 import type { LogSettings } from '@conclave/host/daemon/logs/log-settings'
@@ -11,16 +9,13 @@ const TIME_FORMAT = 'YYYY-MM-DDTHH:mm:ss'
 /** These paths name no file. The agent's own output has each line already. */
 const NO_FILE = /^(NULL|\/dev\/(null|stdout|stderr|fd\/[12])|\/proc\/self\/fd\/[12])$/
 
-/** Returns `undefined` if the app has no such setting. */
+/** Returns `undefined` if the app has no such setting. Throws `UsageError`. */
 export function logSettingsOf(
   fields: Fields,
   { cwd, nameOf }: Omit<AppPlace, 'searchPath'>,
 ): LogSettings | undefined {
-  const flag = (key: string): boolean | undefined => fields.leniently(() => fields.flag(key))
-  const text = (...keys: readonly string[]): string | undefined =>
-    fields.leniently(() => fields.text(...keys))
   const pathOf = (...keys: readonly string[]): string | undefined => {
-    const given = text(...keys)
+    const given = fields.text(...keys)
     if (given === 'true')
       fields.warn(`${keys[0]} needs a path, because there is no default folder for such files`)
     if (given === undefined || /^(true|false)$/.test(given) || NO_FILE.test(given)) return undefined
@@ -31,11 +26,12 @@ export function logSettingsOf(
     errorFile: pathOf('error_file', 'err_log', 'err_file', 'err', 'error'),
     combinedFile: pathOf('log_file', 'log'),
   }
-  const format = text('log_date_format')
-  const dateFormat = flag('time') ? TIME_FORMAT : format
-  const [merges, combines] = [flag('merge_logs'), flag('combine_logs')]
-  const isJson = text('log_type') === 'json'
-  const hasFiles = flag('disable_logs') !== true && Object.values(files).some(path => path !== undefined)
+  const format = fields.text('log_date_format')
+  const dateFormat = fields.flag('time') ? TIME_FORMAT : format
+  const [merges, combines] = [fields.flag('merge_logs'), fields.flag('combine_logs')]
+  const isJson = fields.text('log_type') === 'json'
+  const hasFiles =
+    fields.flag('disable_logs') !== true && Object.values(files).some(path => path !== undefined)
   if (!hasFiles) return dateFormat === undefined ? undefined : { dateFormat }
   return { ...files, dateFormat, isJson, numbersFiles: !(combines || (merges ?? mergesByDefault(fields))) }
 }

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import type { Conventions } from '@conclave/cluster'
 import { isLoopback, UsageError } from '@conclave/core'
 import { readTextFile } from '@conclave/host/base/text-file'
+import { DEFAULT_CONNECTED_PATH } from '@conclave/host/connect/agent-defaults'
 import { parseVariables } from '../input/env-syntax.ts'
 import type { App } from './app.ts'
 
@@ -38,7 +39,12 @@ export function portPlanOf(app: App, others: readonly App[], file: string): Port
     return {
       port: 'assigned',
       // Only a proxy on this host can send the headers to a loopback address.
-      settings: { trustProxy: isLoopback(listen.host), ...app.portDefaults, ...settings, listen },
+      settings: {
+        trustProxy: isLoopback(listen.host),
+        connectedPath: DEFAULT_CONNECTED_PATH,
+        ...settings,
+        listen,
+      },
       advice: needsStablePort
         ? "if it does not serve HTTP on the PORT that it gets, set exec_mode: 'fork'"
         : undefined,

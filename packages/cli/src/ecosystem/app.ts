@@ -5,15 +5,13 @@ import { basename, extname, resolve } from 'node:path'
 import type { Conventions } from '@conclave/cluster'
 import { definedOf, expandHome, isRecord, parseWholeNumber } from '@conclave/core'
 import type { Option } from 'commander'
-import type { DefaultsVersion } from '@conclave/host/defaults/versions'
 import type { AppSettings } from '@conclave/host/daemon/plan/planned-app'
-import { defaultValuesOf, type DefaultValues } from '../input/default-flags.ts'
 import { OPERATOR_VARIABLES } from '../input/operator-variables.ts'
 import { commandOf, type AppCommand } from './app-command.ts'
 import { Fields } from './app-fields.ts'
 import { logSettingsOf } from './app-logs.ts'
 import { watchSettingsOf } from './app-watch.ts'
-import { defaultsVersionOf, ownSettingsOf, switchOf } from './own-settings.ts'
+import { ownSettingsOf, startOfflineOf } from './own-settings.ts'
 
 const DEFAULT_READY_TIMEOUT_MS = 3_000
 const DEFAULT_START_TIMEOUT_MS = 30_000
@@ -44,8 +42,6 @@ export interface App {
   readonly isCluster: boolean
   readonly conventions: Omit<Conventions, 'port'>
   readonly settings: AppSettings
-  /** The defaults that apply if the app gets a stable port. */
-  readonly portDefaults: DefaultValues
   readonly hasEnvironment: boolean
   readonly ignoredKeys: readonly string[]
   readonly warnings: readonly string[]
@@ -64,13 +60,8 @@ export interface FileContext {
   /** The variables of this environment under the key `deploy`. They are part of `variables`. */
   readonly deployVariables: Readonly<Record<string, string>>
   readonly flags: readonly Option[]
-  /** From the file or from the flag. An app may name its own version. */
-  readonly defaults: DefaultsVersion | undefined
-  /** The value of the flag. */
-  readonly startOffline: boolean | undefined
-  readonly canSavePlan: boolean
-  /** The default of `preferDeployEnv` does not apply, because the file is unusable with it. */
-  readonly hasDeployConflict?: boolean | undefined
+  /** The value of the flag, or its default. An app's own key overrides it. */
+  readonly startOffline: boolean
 }
 
 /** Returns the name in the file, and the name of the program, which allows fewer characters. */
@@ -103,11 +94,7 @@ export function appOf(
   const fields = new Fields(value, `${context.file}, app ${given}`)
   fields.any('name', 'append_env_to_name')
   refuseUnsupported(fields)
-  const version = defaultsVersionOf(fields) ?? context.defaults
-  const defaults = defaultValuesOf(version, { app: true, savedPlan: context.canSavePlan })
-  const prefersDeploy =
-    switchOf(fields, 'preferDeployEnv') ?? (context.hasDeployConflict ? undefined : defaults.preferDeployEnv)
-  const variables = variablesOf(fields, context, prefersDeploy === true)
+  const variables = variablesOf(fields, context)
   const valueOf = (variable: string): string | undefined =>
     variable in variables ? variables[variable] : process.env[variable]
   const cwd = resolve(context.base, expandHome(fields.text('cwd') ?? ''))
@@ -141,7 +128,6 @@ export function appOf(
   const stopsByMessage = fields.flag('shutdown_with_message') === true
   if (stopsByMessage && !canSendReady)
     fields.warn("it gets SIGINT instead of the message 'shutdown', because Node.js does not run it directly")
-  if (prefersDeploy === undefined) warnOfDeployVariables(fields, variables, context)
   return {
     name,
     folder: context.nameOf(cwd),
@@ -156,15 +142,13 @@ export function appOf(
       readyTimeoutMs:
         waitsForReady && canSendReady ? (listenTimeoutMs ?? DEFAULT_READY_TIMEOUT_MS) : undefined,
       stopsByMessage: stopsByMessage && canSendReady,
-      hasOpenInput: switchOf(fields, 'openStdin') ?? defaults.openStdin ?? false,
-      restartDelayMs: fields.leniently(() => fields.milliseconds('restart_delay')) || undefined,
+      restartDelayMs: fields.milliseconds('restart_delay') || undefined,
     },
     settings: {
       nodes: instances ?? 1,
       ...definedOf({
         ...watchSettingsOf(fields),
-        startOffline:
-          (switchOf(fields, 'startOffline') ?? context.startOffline ?? defaults.startOffline) || undefined,
+        startOffline: (startOfflineOf(fields) ?? context.startOffline) || undefined,
         logs: logSettingsOf(fields, { cwd, nameOf: context.nameOf }),
         maxMemory: canLimitMemory ? memoryBytes && memoryBytes / 2 ** 20 : undefined,
         drainTimeout: killTimeoutMs === 0 ? PM2_KILL_TIMEOUT_MS : killTimeoutMs,
@@ -174,7 +158,6 @@ export function appOf(
       }),
       ...ownSettingsOf(fields, context.flags),
     },
-    portDefaults: defaultValuesOf(version, { stablePort: true }),
     hasEnvironment: `env_${context.environment}` in value,
     ignoredKeys: [
       ...fields.unread.filter(key => !key.startsWith('env_') || !isRecord(value[key] ?? {})),
@@ -212,29 +195,14 @@ function refuseUnsupported(fields: Fields): void {
     if (fields.flag(key) === false) throw fields.error(`${key}: false is not supported; ${advice}`)
 }
 
-function variablesOf(fields: Fields, context: FileContext, prefersDeploy: boolean): App['variables'] {
+function variablesOf(fields: Fields, context: FileContext): App['variables'] {
   const { environment, variables: shared, deployVariables } = context
-  const own = ownVariablesOf(fields, environment, prefersDeploy ? deployVariables : {})
+  const own = ownVariablesOf(fields, environment, deployVariables)
   const variables = Object.entries({ ...shared, ...own })
   return Object.fromEntries(variables.filter(([name]) => !OPERATOR_VARIABLES.includes(name)))
 }
 
-function warnOfDeployVariables(
-  fields: Fields,
-  variables: App['variables'],
-  { environment, deployVariables }: FileContext,
-): void {
-  const specific = environment === undefined ? undefined : fields.record(`env_${environment}`)
-  const names = Object.keys(deployVariables).filter(
-    name => name in variables && variables[name] !== deployVariables[name] && !(name in (specific ?? {})),
-  )
-  if (names.length > 0)
-    fields.warn(
-      `its env decides ${names.join(', ')}, but under pm2 deploy.${environment}.env does; to follow pm2, add conclave: { preferDeployEnv: true }`,
-    )
-}
-
-/** `overrides` win over `env`, but not over `env_NAME`. */
+/** As under pm2, `overrides` win over `env`, but not over `env_NAME`. */
 function ownVariablesOf(
   fields: Fields,
   environment: string | undefined,

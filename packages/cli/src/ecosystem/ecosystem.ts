@@ -1,8 +1,7 @@
 import { dirname, resolve } from 'node:path'
 import { codeOf, expandHome, isRecord, movePath, realPathOf, UsageError } from '@conclave/core'
 import type { Option } from 'commander'
-import type { DefaultsVersion } from '@conclave/host/defaults/versions'
-import { canSavePlan } from '@conclave/host/defaults/default-options'
+import { canSavePlan } from '@conclave/host/connect/agent-defaults'
 import { collidingPathsOf, type LogSettings } from '@conclave/host/daemon/logs/log-settings'
 import type { Variables } from '@conclave/host/daemon/plan/caller-variables'
 import type { Ecosystem } from '@conclave/host/daemon/plan/planned-app'
@@ -11,10 +10,12 @@ import { Fields } from './app-fields.ts'
 import { logSettingsOf } from './app-logs.ts'
 import { portPlanOf, type PortPlan } from './app-ports.ts'
 import { appOf, namesOf, textsOf, type App, type FileContext } from './app.ts'
-import { planWithCamelKeys } from './camel-keys.ts'
+import { withSnakeKeys } from './camel-keys.ts'
 import { describeIgnoredKeys, describeIgnoredVariables } from './differences.ts'
-import { fileDefaultsVersionOf } from './own-settings.ts'
+import { checkFileSettings } from './own-settings.ts'
 import { loadWithVariables } from './load-file.ts'
+
+type Values = Readonly<Record<string, unknown>>
 
 export interface EcosystemOptions {
   /** All paths are absolute, with their links unresolved. */
@@ -26,8 +27,7 @@ export interface EcosystemOptions {
   readonly only: readonly string[] | undefined
   /** The options of `up`. */
   readonly flags: readonly Option[]
-  /** The values of the two flags that the file's keys of the same names override. */
-  readonly defaults?: DefaultsVersion | undefined
+  /** The value of the flag, which an app's key of the same name overrides. */
   readonly startOffline?: boolean | undefined
   /** These override the agent's variables, only while the file is evaluated. */
   readonly callerVariables?: Variables | undefined
@@ -50,6 +50,7 @@ export async function readEcosystem(
     options.callerVariables ?? {},
   )
   const { entries, top } = entriesOf(loaded.value, file)
+  checkFileSettings(top)
   const deployVariables = deployVariablesOf(top, environment)
   const context: FileContext = {
     file,
@@ -60,9 +61,7 @@ export async function readEcosystem(
     variables: { ...fileVariables, ...loaded.variables, ...deployVariables },
     deployVariables,
     flags,
-    defaults: fileDefaultsVersionOf(top) ?? options.defaults,
-    startOffline: options.startOffline,
-    canSavePlan: canSavePlan(),
+    startOffline: options.startOffline ?? canSavePlan(),
   }
   const named = entries.map((value, index) => ({ value, names: namesOf(value, index, context) }))
   const chosen = named.filter(({ names }) => only?.some(name => names.includes(name)) ?? true)
@@ -71,17 +70,8 @@ export async function readEcosystem(
     throw new UsageError(
       `${file} has no app '${missing}'; its apps are ${named.map(({ names }) => names[0]).join(', ')}`,
     )
-  const { plan: planned, warnings } = planWithCamelKeys(
-    chosen.map(({ value }) => value as Readonly<Record<string, unknown>>),
-    {
-      plan: values =>
-        planWithDefaults(
-          own => values.map((value, index) => appOf(value, chosen[index]!.names, own)),
-          context,
-        ),
-      riskOf,
-    },
-  )
+  const apps = chosen.map(({ value, names }) => appOf(withSnakeKeys(value as Values), names, context))
+  const planned = withPorts(apps, file)
   const ignored = [...new Set([...top.unread, ...planned.flatMap(({ app }) => app.ignoredKeys)])]
   const lacksEnvironment = environment !== undefined && !planned.some(({ app }) => app.hasEnvironment)
   // Another agent may run the apps that `only` leaves out.
@@ -109,17 +99,21 @@ export async function readEcosystem(
         planned.some(({ app }) => !!(app.variables[name] ?? process.env[name])),
       ),
       ...(lacksEnvironment ? [`no app of ${file} has the key env_${environment}`] : []),
-      ...warnings,
       ...planned.flatMap(({ app }) => app.warnings),
       ...planned.flatMap(({ ports }) => ports.warnings),
     ],
   }
 }
 
+/** A mistake in an app that `only` leaves out must not stop the other apps. */
 function logsOfOtherApp(value: unknown, { file, base, nameOf }: FileContext): LogSettings | undefined {
-  const fields = new Fields(value as Readonly<Record<string, unknown>>, file)
-  const cwd = resolve(base, expandHome(fields.leniently(() => fields.text('cwd')) ?? ''))
-  return logSettingsOf(fields, { cwd, nameOf })
+  const fields = new Fields(withSnakeKeys(value as Values), file)
+  try {
+    return logSettingsOf(fields, { cwd: resolve(base, expandHome(fields.text('cwd') ?? '')), nameOf })
+  } catch (error) {
+    if (codeOf(error) !== 'USAGE') throw error
+    return undefined
+  }
 }
 
 function withOwnLogFiles(settings: App['settings'], allLogs: readonly LogSettings[]): App['settings'] {
@@ -137,19 +131,6 @@ interface AppWithPorts {
   readonly ports: PortPlan
 }
 
-/** A default never makes a file unusable, but a `PORT` under `deploy` may give two apps the same port. Throws `UsageError`. */
-function planWithDefaults(
-  appsOf: (context: FileContext) => readonly App[],
-  context: FileContext,
-): readonly AppWithPorts[] {
-  try {
-    return withPorts(appsOf(context), context.file)
-  } catch (error) {
-    if (codeOf(error) !== 'USAGE') throw error
-    return withPorts(appsOf({ ...context, hasDeployConflict: true }), context.file)
-  }
-}
-
 /** Throws `UsageError`. */
 function withPorts(apps: readonly App[], file: string): readonly AppWithPorts[] {
   const twin = apps.find((app, index) => apps.findIndex(({ name }) => name === app.name) < index)
@@ -163,19 +144,6 @@ function withPorts(apps: readonly App[], file: string): readonly AppWithPorts[] 
       file,
     ),
   }))
-}
-
-/** See `Planning.riskOf`. A new stable port collides with a hard-coded port, and replicas that lose theirs collide with each other. */
-function riskOf(before: readonly AppWithPorts[], after: readonly AppWithPorts[]): string | undefined {
-  for (const [index, { app, ports }] of after.entries()) {
-    const earlier = before[index]!
-    if (app.command.obstacle !== undefined && earlier.app.command.obstacle === undefined)
-      return `app ${app.name}: ${app.command.obstacle}`
-    const [had, has] = [earlier.ports, ports].map(({ settings }) => settings.listen !== undefined)
-    if (has ? !had : had && ports.port === 'shared')
-      return `it would change who listens on the PORT of ${app.name}; if you want that, spell the key with an underscore`
-  }
-  return undefined
 }
 
 /** A file has one app, a list of apps, or either under `apps`. */

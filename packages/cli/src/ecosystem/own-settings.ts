@@ -1,8 +1,7 @@
 // The key `conclave` of an app. Most of its keys are flags of `up`, and the parsers of those flags read their values.
 
-import { messageOf } from '@conclave/core'
+import { checkRetired, isRetired, messageOf } from '@conclave/core'
 import type { Option } from 'commander'
-import { checkedDefaultsVersion, type DefaultsVersion } from '@conclave/host/defaults/versions'
 import type { ProgramValues } from '@conclave/host/daemon/plan/program-values'
 import type { Fields } from './app-fields.ts'
 
@@ -26,32 +25,30 @@ const NAMES: readonly (keyof ProgramValues)[] = [
   'rollback',
 ]
 
-/** These keys are true or false. Only `startOffline` is also a flag, which applies to all apps. */
-const SWITCHES = ['startOffline', 'openStdin', 'preferDeployEnv'] as const
-const DEFAULTS = 'defaults'
-const OTHER_KEYS: readonly string[] = [...SWITCHES, DEFAULTS]
+/** Unlike the other keys, this key has a flag that applies to all apps of a file. */
+const START_OFFLINE = 'startOffline'
 
 /** Throws `UsageError`. */
-export function switchOf(app: Fields, name: (typeof SWITCHES)[number]): boolean | undefined {
-  const value = valueOf(app, name)
+export function startOfflineOf(app: Fields): boolean | undefined {
+  const value = valueOf(app, START_OFFLINE)
   if (value === undefined || typeof value === 'boolean') return value
-  throw app.error(`conclave.${name} must be true or false`)
+  throw app.error(`conclave.${START_OFFLINE} must be true or false`)
 }
 
-/** Throws `UsageError`. */
-export function defaultsVersionOf(app: Fields): DefaultsVersion | undefined {
-  try {
-    return checkedDefaultsVersion(valueOf(app, DEFAULTS), `conclave.${DEFAULTS}`)
-  } catch (error) {
-    throw app.error(messageOf(error))
+/** Throws `UsageError` for a setting under the key `conclave` beside `apps`. */
+export function checkFileSettings(top: Fields): void {
+  for (const { key, name } of entriesOf(top)) {
+    if (!isRetired('app', name)) throw top.error(`the key conclave.${key} belongs into an app`)
+    checkRetiredKey(top, name)
   }
 }
 
-/** Reads the key `conclave` beside `apps`, which can only name the defaults of all apps. Throws `UsageError`. */
-export function fileDefaultsVersionOf(top: Fields): DefaultsVersion | undefined {
-  const other = entriesOf(top).find(({ name }) => name !== DEFAULTS)
-  if (other !== undefined) throw top.error(`the key conclave.${other.key} belongs into an app`)
-  return defaultsVersionOf(top)
+function checkRetiredKey(fields: Fields, name: string): void {
+  try {
+    checkRetired(name, valueOf(fields, name), `conclave.${name}`)
+  } catch (error) {
+    throw fields.error(messageOf(error))
+  }
 }
 
 /** Whether a flag of `up` belongs under the key `conclave`. */
@@ -62,10 +59,14 @@ export function isOwnSetting(option: Option): boolean {
 /** Throws `UsageError`, also for an unknown key, because ignoring a misspelt check would change what runs. */
 export function ownSettingsOf(app: Fields, flags: readonly Option[]): Partial<ProgramValues> {
   const settings = entriesOf(app).flatMap(({ key, name, value }) => {
-    if (OTHER_KEYS.includes(name)) return []
+    if (name === START_OFFLINE) return []
+    if (isRetired('app', name)) {
+      checkRetiredKey(app, name)
+      return []
+    }
     const [flag, negation] = flags.filter(each => isOwnSetting(each) && each.attributeName() === name)
     if (flag === undefined)
-      throw app.error(`conclave.${key} is unknown; the keys are ${[...NAMES, ...OTHER_KEYS].join(', ')}`)
+      throw app.error(`conclave.${key} is unknown; the keys are ${[...NAMES, START_OFFLINE].join(', ')}`)
     if (value === false && negation !== undefined) return [[name, value] as const]
     try {
       return value === null ? [] : [[name, parse(flag, value)] as const]

@@ -64,7 +64,9 @@ export function envFileRecipes(paths: readonly string[], rollback: boolean): Rec
     async read({ relocate, warn }) {
       if (rollback) return { variables: readEnvFiles(paths.map(path => relocated(path, relocate))) }
       if (hasChanged())
-        warn('an --env-file has changed, but the replicas keep its old values; only --rollback rereads it')
+        warn(
+          'an --env-file has changed, but the replicas keep its old values, because --no-rollback never rereads it',
+        )
       return first
     },
   }

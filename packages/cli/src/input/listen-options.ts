@@ -27,10 +27,10 @@ export function addListenOptions(command: Command): Command {
     )
     .option(
       '--connected-path <path>',
-      "with --listen: answer a load balancer's check at this path, with 503 while this host has no hub or no healthy replica, or is cut off from its service's leader",
+      "with --listen: answer a load balancer's check at this path, with 503 while this host has no hub or no healthy replica, or is cut off from its service's leader (default: /.conclave/connected)",
       parsePath,
     )
-    .option('--no-connected-path', 'reserve no such path, even with --defaults')
+    .option('--no-connected-path', 'reserve no such path')
 }
 
 function parsePath(text: string): string {

@@ -5,9 +5,8 @@ import { existsSync } from 'node:fs'
 import { isAbsolute, resolve } from 'node:path'
 import { enterFolder, messageOf, movePath, realPathOf, UsageError, type WorkingFolder } from '@conclave/core'
 import { warn } from '../terminal/output.ts'
-import { asksForRollback } from './defaults-option.ts'
 
-/** Set if an agent with `--rollback` has run another release behind this link. */
+/** Set if an agent with rollbacks has run another release behind this link. */
 let lastGood: { readonly link: string; readonly folder: string } | undefined
 let hasMoved = false
 
@@ -29,6 +28,10 @@ export async function findLastGoodFolder(words: readonly string[]): Promise<void
   if (lastGood !== undefined) enter(`${link} leads to no folder`)
   else if (cwd === '/' && process.env['INVOCATION_ID'] !== undefined)
     throw new UsageError(`the unit's working folder ${link} does not exist`)
+}
+
+function asksForRollback(flags: readonly string[]): boolean {
+  return flags.findLast(flag => /^--(no-)?rollback$/.test(flag)) !== '--no-rollback'
 }
 
 /** Moves to the last good release because of this error. Returns `false` if there is none, or the command is already there. */

@@ -197,7 +197,7 @@ export class Session {
   }
 
   start(): void {
-    if (this.#options.shedLoad) this.#shedder.enable()
+    this.#shedder.start()
     this.#thread?.start()
     this.#runner.step({ type: 'start' })
   }

@@ -4,6 +4,8 @@
 
 import { setMaxListeners } from 'node:events'
 import {
+  AGENT_LINK_VARIABLE,
+  agentVariable,
   agentVerdict,
   awaitAgentVerdict,
   onNextTurn,
@@ -37,8 +39,6 @@ export interface SheddableCall {
   readonly abortOutcome?: Outcome
   /** Default: a `ConnectionLossError`, after which every recipe retries its background work. */
   readonly errorOf?: (message: string, outcome: Outcome) => Error
-  /** Without `shedLoad`, such a call is still refused, also outside requests. It is never evicted then. */
-  readonly isShedByDefault?: true
 }
 
 type Send<Result> = (signal: AbortSignal | undefined) => Promise<Result>
@@ -80,8 +80,9 @@ export class LoadShedder {
     return this.#unfollow !== undefined
   }
 
-  /** See `ConnectOptions.shedLoad`. */
-  enable(): void {
+  /** Only an agent reports crowding, so other processes need not pay for following their requests. */
+  start(): void {
+    if (agentVariable(AGENT_LINK_VARIABLE) === undefined) return
     this.#unfollow = followRequests()
     void awaitAgentVerdict()
   }
@@ -93,7 +94,7 @@ export class LoadShedder {
   }
 
   run<Result>(call: SheddableCall, send: Send<Result>): Promise<Result> {
-    if (!this.isEnabled) return (call.isShedByDefault && this.#refuse(call)) ?? send(call.signal)
+    if (!this.isEnabled) return send(call.signal)
     const request = currentRequest()
     if (!isOpen(request) || !isLive(call.signal)) return send(call.signal)
     return this.#refuse(call) ?? this.#admit(call, request, send)

@@ -42,8 +42,6 @@ interface Settings {
   readonly clock: Clock
   readonly logger: Logger
   readonly drainTimeoutMs: number
-  readonly closeWebSockets?: boolean
-  readonly passSignal?: boolean
 }
 
 /** By the `platform` of the client, which each client has for itself. So a proxy of the client finds it, too. */
@@ -124,7 +122,7 @@ export class Shutdown {
     this.endAllWebSocketsSoon()
     const busyServers = new Set([...this.requests.busyServers, ...serversWithEndlessConnections()])
     try {
-      await runAsHookOf(this, busyServers, () => (this.settings.passSignal === true ? hook(signal) : hook()))
+      await runAsHookOf(this, busyServers, () => hook(signal))
     } finally {
       this.#runningHook = undefined
       resolve()
@@ -133,20 +131,19 @@ export class Shutdown {
 
   /** A hook may wait for WebSockets before it closes their server, as `close` of the package `ws` does. */
   endAllWebSocketsSoon(): void {
-    const { clock, closeWebSockets } = this.settings
-    if (closeWebSockets === true)
-      clock.setTimer(OWN_CLOSE_TIMEOUT_MS, () => endEndlessConnections(clock, () => true), { unref: true })
+    const { clock } = this.settings
+    clock.setTimer(OWN_CLOSE_TIMEOUT_MS, () => endEndlessConnections(clock, () => true), { unref: true })
   }
 
-  /** With `closeWebSockets`, keeps ending the endless connections of the servers that are due. The returned function stops that. */
+  /** Keeps ending the endless connections of the servers that are due. The returned function stops that. */
   endWebSockets(isDue: (server: Server) => boolean): () => void {
-    const { clock, closeWebSockets } = this.settings
+    const { clock } = this.settings
     let timer: Timer | undefined
     const sweep = (): void => {
       endEndlessConnections(clock, isDue)
       timer = clock.setTimer(SWEEP_MS, sweep, { unref: true })
     }
-    if (closeWebSockets === true) sweep()
+    sweep()
     return () => timer?.cancel()
   }
 

@@ -1,3 +1,4 @@
+import type { RetiredOptions } from '@conclave/core'
 import type { Service, ServiceOptions } from '@conclave/discovery'
 import type {
   Config,
@@ -23,7 +24,7 @@ import type { Cluster } from './cluster.ts'
  * What `connectCluster` returns, and the `cluster` of a node or a test cluster. It is a `Cluster` with locks, elections,
  * configuration, services and topics on the same connection.
  * A name that starts with a slash is a znode path. All clusters on the same servers share these names.
- * These methods send no request, and throw `UsageError`.
+ * These methods wait for no server, and throw `UsageError`.
  *
  * **Do not implement it**, because any release may add members. A function that takes a stub can ask for a
  * part, such as `Pick<ClusterClient, 'lock'>`.
@@ -62,11 +63,11 @@ export interface ClusterClient<Tasks = AnyTaskModule> extends Cluster<Tasks> {
   ): Config<Value, Input>
   /**
    * The service at `/services/NAME`, whose leader is elected at `/elections/NAME`. Each name has one object, so pass options
-   * in the first call.
+   * in the first call. That call starts to load the instances, so that even the first request works during a hub outage.
    *
    * @example const response = await cluster.service('shop').fetch('/cart')
    */
-  service(name: string, options?: ServiceOptions): Service
+  service(name: string, options?: ServiceOptions & RetiredOptions<'service'>): Service
   /**
    * The topic at `/topics/NAME`, which broadcasts messages to all subscribers.
    *

@@ -15,7 +15,8 @@ export interface ShutdownOptions {
   /**
    * On SIGTERM, SIGHUP and Ctrl-C, the connection closes gracefully, and the process exits with code 0. A second signal ends
    * the process at once. A function runs after the requests and tasks have finished, and before leases and queues close.
-   * Inside it, `cluster.close()` resolves at once. See also `passSignal`. Default `false`.
+   * It gets the signal, so write `() => app.close()` if `close` takes another argument. Inside it, `cluster.close()` resolves at once.
+   * Default `false`.
    */
   readonly closeOnSignal?: boolean | (() => unknown) | ((signal?: NodeJS.Signals) => unknown) | undefined
   /** How long each step of a shutdown waits for requests, tasks and the program's functions, in milliseconds. Default 10,000. */

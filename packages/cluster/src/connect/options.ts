@@ -33,14 +33,7 @@ export const CLOSE_TIMEOUT_MS = 1_000
 /** The options for a connection to a cluster's servers. It shares several options with the client's `ConnectOptions`. */
 export interface ClusterOptions extends Pick<
   ConnectOptions,
-  | 'sasl'
-  | 'tls'
-  | 'maxStallMs'
-  | 'shedLoad'
-  | 'shortLease'
-  | 'waitForRestart'
-  | 'passSignal'
-  | 'closeWebSockets'
+  'sasl' | 'tls' | 'maxStallMs' | 'waitForRestart'
 > {
   /** The `conclave://` URL of a hub, or the ZooKeeper servers, `host:port,host:port/chroot`, or an object that finds them. */
   readonly connect: ConnectTarget
@@ -53,6 +46,11 @@ export interface ClusterOptions extends Pick<
   readonly outageMs?: number | undefined
   /** How long a process may be silent before the servers consider it dead. Default 10,000 ms. */
   readonly sessionTimeoutMs?: number | undefined
+  /**
+   * On three hubs, the locks, leaderships and shards of a lost machine move within 7 s. In return, a holder that is frozen for 6 s
+   * loses its session. See `ConnectOptions.shortLease`. Default: `true`, unless you or the client configuration set `sessionTimeoutMs`.
+   */
+  readonly shortLease?: boolean | undefined
   /**
    * The identities of this process for the servers. With `auth` or `sasl`, only processes with the same identities can
    * access the cluster: the access lists of all its znodes name these identities alone. Default none: everybody who can
@@ -113,11 +111,8 @@ const SESSION_OPTIONS = [
   'sasl',
   'tls',
   'maxStallMs',
-  'shedLoad',
   'shortLease',
   'waitForRestart',
-  'passSignal',
-  'closeWebSockets',
   'logger',
   'platform',
   'signal',

@@ -26,16 +26,7 @@ const UNUSED_WITH_HUB: Readonly<Record<string, string>> = {
 const UNUSED_WITHOUT_HUB = { outageMs: 'set waitMs of a queue, or timeoutMs of a call' }
 
 /** An agent passes none of these to its copies. */
-const UNUSED_BY_AGENT = [
-  'store',
-  'storeFolder',
-  'valueStore',
-  'cron',
-  'shedLoad',
-  'shortLease',
-  'passSignal',
-  'closeWebSockets',
-]
+const UNUSED_BY_AGENT = ['store', 'storeFolder', 'valueStore', 'cron', 'shortLease']
 
 /** Warns once of each option that has no effect on this route. @internal */
 export function warnOfUnused(

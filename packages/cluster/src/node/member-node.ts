@@ -292,15 +292,12 @@ export class MemberNode<Tasks, Kind extends Membership<Tasks>> implements Cluste
 
   /** The program's own shutdown comes first, because its last requests may still need the cluster. */
   async closeAfter(signal: NodeJS.Signals): Promise<void> {
-    const { closeOnSignal: hook, session } = this.#options
+    const { closeOnSignal: hook } = this.#options
     this.#isMember = false
     const shutdown = this.#zk && shutdownOf(this.#zk)
     if (shutdown !== undefined) await shutdown.beginExit()
     shutdown?.endAllWebSocketsSoon()
-    if (typeof hook === 'function')
-      await this.#within("the program's own shutdown", async () =>
-        session.passSignal === true ? hook(signal) : hook(),
-      )
+    if (typeof hook === 'function') await this.#within("the program's own shutdown", async () => hook(signal))
     await this.close()
   }
 

@@ -230,7 +230,6 @@ export {
   type WorkOptions,
 } from '@conclave/cluster'
 export { connectCluster, joinCluster, startAgent } from '@conclave/host/connect/connect'
-export type { DefaultsOptions } from '@conclave/host/defaults/apply-defaults'
 export { cron, type CronOptions } from '@conclave/host/connect/cron'
 export {
   type LocalCluster,

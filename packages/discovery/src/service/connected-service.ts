@@ -1,5 +1,5 @@
 import type { Server } from 'node:net'
-import { checkDuration, outsideRequests, sheddable, withDefaults, type ZooKeeper } from '@conclave/client'
+import { checkDuration, outsideRequests, sheddable, type ZooKeeper } from '@conclave/client'
 import {
   checkOptions,
   ClosedError,
@@ -61,9 +61,6 @@ const FETCH_TIMEOUT_MS = 30_000
 const OPTIONS: OptionNames<ServiceOptions> = {
   ...PROVIDER_OPTIONS,
   format: true,
-  prefetch: true,
-  preferReachable: true,
-  rejectOnFailover: true,
   transport: true,
 }
 
@@ -89,7 +86,6 @@ export class ConnectedService implements Service {
   readonly name: string
   readonly #zk: ZooKeeper
   readonly #options: ServiceProviderOptions
-  readonly #prefersReachable: boolean
   readonly #paths: ServicePaths
   readonly #registry: ServiceRegistry
   readonly #leader: ServiceLeader
@@ -103,20 +99,9 @@ export class ConnectedService implements Service {
   #loading: Promise<RequestContext> | undefined
   #loaded: RequestContext | undefined
 
-  constructor(zk: ZooKeeper, path: string, given: ServiceOptions = {}) {
-    checkOptions('service', given, OPTIONS)
-    const options = withDefaults(zk, 'service', given)
-    const {
-      format,
-      prefetch = false,
-      preferReachable = false,
-      rejectOnFailover = false,
-      transport: _transport,
-      ...providerOptions
-    } = options
-    if (typeof prefetch !== 'boolean') throw new UsageError('prefetch must be true or false')
-    if (typeof preferReachable !== 'boolean') throw new UsageError('preferReachable must be true or false')
-    if (typeof rejectOnFailover !== 'boolean') throw new UsageError('rejectOnFailover must be true or false')
+  constructor(zk: ZooKeeper, path: string, options: ServiceOptions = {}) {
+    checkOptions('service', options, OPTIONS)
+    const { format, transport: _transport, ...providerOptions } = options
     if (typeof options.strategy === 'string')
       throw new UsageError('strategy must be a function, such as roundRobin()')
     this.#transport = transportOf(zk, options)
@@ -125,19 +110,19 @@ export class ConnectedService implements Service {
     const election = electionOf(serviceNameOf(path))
     this.#zk = zk
     this.#options = providerOptions
-    this.#prefersReachable = preferReachable
     this.#registry = new ServiceRegistry(zk, basePath, { format })
     this.#paths = { election, instances: path }
     this.#leader = new ServiceLeader(zk, this.#paths, this.name)
     const watchLoss = (address: Address): (() => boolean) =>
       outsideRequests(() => watchInstanceLoss(address, this.#load(), this.#unready))
-    this.#route = new LeaderRoute(zk, election, this.name, rejectOnFailover ? watchLoss : undefined)
+    this.#route = new LeaderRoute(zk, election, this.name, watchLoss)
     this.#shardPaths = shardPathsOf(serviceNameOf(path))
-    this.#shardRoute = new ShardRoute(zk, this.#shardPaths, this.name, rejectOnFailover)
+    this.#shardRoute = new ShardRoute(zk, this.#shardPaths, this.name)
     this.#unready = new UnreadyInstances(zk, standInsPath(basePath, this.name), providerOptions)
     this.#problems = new ProblemReporter(zk, path)
-    // The first call repeats a load that has failed, and reports its error.
-    if (prefetch) void outsideRequests(() => Promise.allSettled([this.#load(), this.#unready.load()]))
+    // Load at once, so that even the first call works during an outage of the servers.
+    // That call repeats a load that has failed, and reports its error.
+    void outsideRequests(() => Promise.allSettled([this.#load(), this.#unready.load()]))
   }
 
   async register<Payload = null>(
@@ -257,12 +242,11 @@ export class ConnectedService implements Service {
 
   async lead(
     work: (leadership: Leadership) => unknown = () => {},
-    given: ServiceLeadOptions = {},
+    options: ServiceLeadOptions = {},
   ): Promise<void> {
     if (typeof work !== 'function')
       throw new UsageError('lead takes a function first: write lead(undefined, options) to pass only options')
-    checkOptions('lead', given, { signal: true, drainTimeoutMs: true, preferReady: true })
-    const options = withDefaults(this.#zk, 'lead', given)
+    checkOptions('lead', options, { signal: true, drainTimeoutMs: true, preferReady: true })
     if (options.preferReady !== undefined && typeof options.preferReady !== 'boolean')
       throw new UsageError('preferReady must be true or false')
     checkDuration('drainTimeoutMs', options.drainTimeoutMs)
@@ -348,7 +332,7 @@ export class ConnectedService implements Service {
       ...requestContextOf(provider),
       isBlocked: instance => {
         const survey = this.#leader.candidacy?.survey
-        return this.#prefersReachable && survey?.map.cannotReach(survey.own.address, instance) === true
+        return survey?.map.cannotReach(survey.own.address, instance) === true
       },
     }
     // Skip the probes for a custom fetch, which may reach the instances through a proxy.

@@ -13,12 +13,12 @@ export class LeaderRoute {
   readonly #zk: ZooKeeper
   readonly #path: string
   readonly #name: string
-  readonly #watchLoss: WatchLoss | undefined
+  readonly #watchLoss: WatchLoss
   #leader: Leader | null = null
   /** Set while the election is followed. After a failure, the next request starts afresh. */
   #route: TermRoute | undefined
 
-  constructor(zk: ZooKeeper, path: string, name: string, watchLoss?: WatchLoss) {
+  constructor(zk: ZooKeeper, path: string, name: string, watchLoss: WatchLoss) {
     this.#zk = zk
     this.#path = path
     this.#name = name
@@ -50,7 +50,7 @@ export class LeaderRoute {
       const isReplaced = (): boolean =>
         this.#leader !== null && this.#leader.fencingToken !== leader?.fencingToken
       const address = leader === null ? undefined : decodeAddress(leader.data)
-      const isLost = address && this.#watchLoss?.(address)
+      const isLost = address && this.#watchLoss(address)
       route.setHolder(leader === null ? undefined : { address, isReplaced, isLost })
     }
     throw new ClosedError(`the connection of the service ${this.#name}`)

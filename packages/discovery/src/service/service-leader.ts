@@ -47,7 +47,7 @@ export class ServiceLeader {
     const { address, noticeMs, readiness, survey } = this.candidacy
     const shutdown = shutdownOf(this.#zk)
     const { clock } = shutdown.settings
-    const { signal, preferReady = false, drainTimeoutMs = shutdown.settings.drainTimeoutMs } = options
+    const { signal, preferReady = true, drainTimeoutMs = shutdown.settings.drainTimeoutMs } = options
     if (!mayStart(this.#zk, this.#name, signal)) return
     if (this.#isCampaigning) throw new UsageError(`this connection is already a candidate for ${this.#name}`)
     // The election's own stop would abort the signal of the admitted requests, so it comes only after them.

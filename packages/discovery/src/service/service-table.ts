@@ -1,9 +1,10 @@
 import { isDeepStrictEqual } from 'node:util'
-import { withDefaults, type ZooKeeper } from '@conclave/client'
-import { UsageError } from '@conclave/core'
+import type { ZooKeeper } from '@conclave/client'
+import { UsageError, withoutRetired } from '@conclave/core'
 import { recipePath } from '@conclave/recipes'
 import { ConnectedService } from './connected-service.ts'
 import type { Service, ServiceOptions } from './service.ts'
+import { defaultTransportOf } from './transport-option.ts'
 
 /** One `Service` for each name, so that all modules of a program share its leadership and its watches. @internal */
 export class ServiceTable {
@@ -15,11 +16,12 @@ export class ServiceTable {
   }
 
   /** Throws `UsageError`. */
-  get(name: string, options?: ServiceOptions): Service {
+  get(name: string, given?: ServiceOptions): Service {
     const path = recipePath('service', name)
     if (name.indexOf('/') > 0)
       throw new UsageError(`'${name}' is not a valid service name: only an absolute path may contain a slash`)
-    const settings = withDefaults(this.#zk, 'service', { ...options })
+    const options = given && withoutRetired('service', given)
+    const settings = { ...options, transport: options?.transport ?? defaultTransportOf({ ...options }) }
     let entry = this.#entries.get(path)
     if (entry === undefined) {
       entry = { service: new ConnectedService(this.#zk, path, options), options: settings }

@@ -14,23 +14,9 @@ import type { FindOwnerOptions, OwnerAddress, ShardLease, ShardOptions, Shards }
 /** The options of `cluster.service`: those of its provider and of its registry. */
 export interface ServiceOptions extends ServiceProviderOptions, ServiceRegistryOptions {
   /**
-   * Loads the instances at once, so that even the first `fetch` or `fetchAll` works during an outage of the servers.
-   * Default `false`, and `true` with `defaults`.
-   */
-  readonly prefetch?: boolean | undefined
-  /**
-   * Whether `fetch` turns to another instance if this replica's machine is known not to reach the first, and `fetchAll`
-   * waits only 1.5 s for a connection to such an instance. Default `false`, and `true` with `defaults`.
-   */
-  readonly preferReachable?: boolean | undefined
-  /**
-   * Whether `fetchLeader` and `fetchOwner` stop waiting for a request that is not idempotent, once its leader or owner is lost and
-   * has a successor. The call then rejects with the outcome `unknown`. Default `false`, and `true` with `defaults`.
-   */
-  readonly rejectOnFailover?: boolean | undefined
-  /**
    * `'http'` sends calls with `node:http`, which needs much less CPU time. It bypasses the global `fetch`, with its stubs,
-   * dispatcher and proxy. A call with an option that only `fetch` supports still uses `fetch`. Default `'fetch'`, and `'http'` with `defaults`.
+   * dispatcher and proxy, so pass `'fetch'` if you rely on them. A call with an option that only `fetch` supports still uses `fetch`.
+   * Default `'http'`, or `'fetch'` if you pass the option `fetch`.
    */
   readonly transport?: 'fetch' | 'http' | undefined
 }
@@ -58,7 +44,8 @@ export interface ServiceLeadOptions {
   /**
    * Whether this replica leads only while it is ready, or no other candidate is. It is unready while the health check of
    * `register` or the `--check` of its agent fails. A leader then hands over after one check interval. It also hands over
-   * if replicas on two other machines cannot connect to it, but reach a ready candidate. Default `false`, and `true` with `defaults`.
+   * if replicas on two other machines cannot connect to it, but reach a ready candidate. Pass `false` if a handover costs more than
+   * waiting. Default `true`.
    */
   readonly preferReady?: boolean | undefined
 }

@@ -20,7 +20,7 @@ export interface Holder {
   readonly address: Address | undefined
   /** Whether an idempotent request should stop waiting for this holder's response. */
   readonly isReplaced: () => boolean
-  /** Whether a replaced holder has failed, so that no request should wait for it. Set only with `rejectOnFailover`. */
+  /** Whether a replaced holder has failed, so that no request should wait for it. */
   readonly isLost?: (() => boolean) | undefined
   /** Lets the response to a read end with this holder. */
   readonly follow?: (response: Response) => Response
@@ -86,7 +86,6 @@ export class TermRoute {
       what: `the request to ${this.#to.title}`,
       signal: request.signal,
       obstacle,
-      isShedByDefault: true,
       ...SHED_REQUEST,
     }
     return sheddable(this.#zk, call, signal => {

@@ -5,7 +5,8 @@ import { HttpTransport } from '../provider/http-transport/http-transport.ts'
 import type { ServiceOptions } from './service.ts'
 
 /** The transport's connections close with the client. Throws `UsageError`. */
-export function transportOf(zk: ZooKeeper, { transport = 'fetch', fetch }: ServiceOptions): Transport {
+export function transportOf(zk: ZooKeeper, options: ServiceOptions): Transport {
+  const { fetch, transport = defaultTransportOf(options) } = options
   if (transport === 'fetch') return fetchTransport
   if (transport !== 'http') throw new UsageError("transport must be 'fetch' or 'http'")
   if (fetch !== undefined)
@@ -17,4 +18,8 @@ export function transportOf(zk: ZooKeeper, { transport = 'fetch', fetch }: Servi
     if (state === 'closed') http.close()
   })
   return http.send
+}
+
+export function defaultTransportOf({ fetch }: ServiceOptions): 'fetch' | 'http' {
+  return fetch === undefined ? 'http' : 'fetch'
 }

@@ -56,7 +56,7 @@ export class OwnerWatch {
       deadline.abort(error)
     })
     const signal = AbortSignal.any([deadline.signal, given ?? [], nested?.signal ?? []].flat())
-    const call = { ...SHED_REQUEST, what, signal, isShedByDefault: true } as const
+    const call = { ...SHED_REQUEST, what, signal }
     try {
       return await sheddable(this.#zk, call, own => this.#untilOwned(key, own))
     } finally {

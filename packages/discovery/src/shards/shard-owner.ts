@@ -1,5 +1,5 @@
 import { inspect } from 'node:util'
-import { checkDuration, outsideRequests, shutdownOf, withDefaults, type ZooKeeper } from '@conclave/client'
+import { checkDuration, outsideRequests, shutdownOf, type ZooKeeper } from '@conclave/client'
 import { checkOptions, reportToAgent, UsageError, type OptionNames } from '@conclave/core'
 import { amended, NotLeaderError } from '../errors.ts'
 import { mayStart, resignAtShutdown, untilRequestsDrained, type Candidacy } from '../service/candidacy.ts'
@@ -59,11 +59,10 @@ export class ShardOwner<State> implements Shards<State> {
     return shardOf(key, this.count)
   }
 
-  async serve(given: ShardServeOptions = {}): Promise<void> {
-    checkOptions('serve', given, OPTIONS)
-    const options = withDefaults(this.#zk, 'serve', given)
+  async serve(options: ShardServeOptions = {}): Promise<void> {
+    checkOptions('serve', options, OPTIONS)
     checkDuration('drainTimeoutMs', options.drainTimeoutMs)
-    const { preferReachable = false } = options
+    const { preferReachable = true } = options
     if (typeof preferReachable !== 'boolean') throw new UsageError('preferReachable must be true or false')
     const zk = this.#zk
     const { serviceName } = this.#options

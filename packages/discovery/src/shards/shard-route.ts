@@ -23,7 +23,6 @@ export class ShardRoute {
   readonly #zk: ZooKeeper
   readonly #paths: ShardPaths
   readonly #name: string
-  readonly #rejectsOnFailover: boolean
   /** Each shard has its own route, so a shard that moves or fails holds up no other. */
   readonly #entries = new Map<number, Entry>()
   readonly #owners: OwnerWatch
@@ -34,8 +33,7 @@ export class ShardRoute {
   /** After a failure, the next request starts afresh. */
   #isFollowing = false
 
-  constructor(zk: ZooKeeper, paths: ShardPaths, name: string, rejectsOnFailover: boolean = false) {
-    this.#rejectsOnFailover = rejectsOnFailover
+  constructor(zk: ZooKeeper, paths: ShardPaths, name: string) {
     this.#zk = zk
     this.#paths = paths
     this.#name = name
@@ -99,7 +97,7 @@ export class ShardRoute {
     entry.route.setHolder({
       address: map.members.get(owner)!.address,
       isReplaced,
-      isLost: this.#rejectsOnFailover ? isLost : undefined,
+      isLost,
       follow,
     })
   }

@@ -69,7 +69,7 @@ export interface ShardServeOptions {
   readonly drainTimeoutMs?: number | undefined
   /**
    * Whether this replica gives up its shards while replicas on two other machines cannot connect to it, but reach another ready
-   * replica. Default `false`, and `true` with `defaults`.
+   * replica. Pass `false` if moving a shard costs more than waiting for the network. Default `true`.
    */
   readonly preferReachable?: boolean | undefined
 }

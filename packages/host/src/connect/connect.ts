@@ -6,13 +6,15 @@ import {
   consoleLogger,
   definedOf,
   UsageError,
+  withoutRetired,
   type LevelLogger,
   type Logger,
+  type RetiredOptions,
 } from '@conclave/core'
 import { defaultDataFolder, defaultStoreOf, EmbeddedEngine } from '@conclave/launcher'
 import { builtModule } from '../base/built-module.ts'
 import { cron as parseCron } from './cron.ts'
-import { applyDefaults, passDefaultsOn, type DefaultsOptions } from '../defaults/apply-defaults.ts'
+import { agentDefaultsOf } from './agent-defaults.ts'
 import { existingTaskModule, threadImportsFor } from '../modules/thread-imports.ts'
 import { openS3 } from '../s3/open-s3.ts'
 import { checkedConnect, connectionOfEnvironment } from '../base/settings.ts'
@@ -61,6 +63,14 @@ function withEnvironment<Options extends object>(
   return { ...options, ...settings, ...definedOf(options) }
 }
 
+/** `ZooKeeper.connect` has no such default, because its client may detach its session, which a short lease forbids. */
+function withShortLease<Options extends Pick<ConnectOptions, 'shortLease' | 'sessionTimeoutMs'>>(
+  options: Options,
+): Options {
+  const { shortLease = options.sessionTimeoutMs === undefined } = options
+  return { ...options, shortLease }
+}
+
 /** The message omits the string, because a hub's URL contains a secret. */
 function refuseConnectString(call: string, options: unknown): void {
   if (typeof options === 'string' && options !== '')
@@ -84,14 +94,12 @@ export type ZooKeeper = client.ZooKeeper
  * @class
  */
 export const ZooKeeper: DefaultConnect & typeof client.ZooKeeper = Object.assign(aliasOf(client.ZooKeeper), {
-  async connect(target?: ConnectTarget, given: WithAnyLogger<ConnectOptions> & DefaultsOptions = {}) {
-    const { options, version } = applyDefaults('ZooKeeper.connect', given)
-    const zk = await client.ZooKeeper.connect(
-      resolveTarget(target),
-      withEnvironment(target, withLogger(options)),
-    )
-    passDefaultsOn(zk, version)
-    return zk
+  async connect(
+    target?: ConnectTarget,
+    given: WithAnyLogger<ConnectOptions> & RetiredOptions<'connection'> = {},
+  ) {
+    const options = withLogger<ConnectOptions>(withoutRetired('connection', given))
+    return client.ZooKeeper.connect(resolveTarget(target), withEnvironment(target, options))
   },
 })
 
@@ -118,7 +126,7 @@ interface DefaultConnect {
    */
   connect(
     target?: ConnectTarget,
-    options?: WithAnyLogger<ConnectOptions> & DefaultsOptions,
+    options?: WithAnyLogger<ConnectOptions> & RetiredOptions<'connection'>,
   ): Promise<ZooKeeper>
   [Symbol.hasInstance](value: unknown): value is ZooKeeper
 }
@@ -129,50 +137,47 @@ interface DefaultConnect {
  * `TaskModuleError`, and the client's errors if no server can be reached.
  *
  * @example
- * const node = await joinCluster({ defaults: '0.10', tasks: new URL('./tasks.js', import.meta.url), closeOnSignal: true })
+ * const node = await joinCluster({ tasks: new URL('./tasks.js', import.meta.url), closeOnSignal: true })
  */
 export async function joinCluster<Tasks = cluster.AnyTaskModule>(
-  options: WithAnyLogger<WithDefaultConnect<cluster.JoinOptions>> & DefaultsOptions,
+  options: WithAnyLogger<WithDefaultConnect<cluster.JoinOptions>> & RetiredOptions<'connection'>,
 ): Promise<cluster.ClusterNode<Tasks>> {
   refuseConnectString('joinCluster', options)
-  const { options: settings, version } = applyDefaults('joinCluster', options)
+  const settings = withoutRetired('connection', options)
   const tasks = [options.tasks ?? []].flat().map(existingTaskModule)
   const loaders = threadImportsFor(tasks)
   const connect = resolveTarget(options.connect)
-  const node = await cluster.joinCluster<Tasks>({
+  return cluster.joinCluster<Tasks>({
     cron,
     ...storeOptionsOf(connect),
-    ...withEnvironment(options.connect, withLogger(settings)),
+    ...withShortLease(withEnvironment(options.connect, withLogger(settings))),
     tasks,
     connect,
     threadImports: [...loaders, ...(options.threadImports ?? [])],
   })
-  passDefaultsOn(node.cluster.zk, version)
-  return node
 }
 
 /**
  * Connects to a cluster without becoming a node of it. `connect` may be `embedded:DIR`, and defaults to `CONCLAVE_CONNECT`,
- * or else to the project's embedded server. New programs should pass `defaults`: see `DefaultsOptions`.
+ * or else to the project's embedded server.
  *
  * @example
- * await using cluster = await connectCluster({ defaults: '0.10', connect: 'zk1:2181,zk2:2181,zk3:2181', cluster: 'shop' })
+ * await using cluster = await connectCluster({ connect: 'zk1:2181,zk2:2181,zk3:2181', cluster: 'shop' })
  * await cluster.queue('mails').add('welcome', 'ada@example.com')
  */
 export async function connectCluster<Tasks = cluster.AnyTaskModule>(
-  options: WithAnyLogger<WithDefaultConnect<cluster.ConnectClusterOptions>> & DefaultsOptions = {},
+  options: WithAnyLogger<WithDefaultConnect<cluster.ConnectClusterOptions>> &
+    RetiredOptions<'connection'> = {},
 ): Promise<cluster.ClusterClient<Tasks>> {
   refuseConnectString('connectCluster', options)
-  const { options: settings, version } = applyDefaults('connectCluster', options)
+  const settings = withoutRetired('connection', options)
   const connect = resolveTarget(options.connect)
-  const connection = await cluster.connectCluster<Tasks>({
+  return cluster.connectCluster<Tasks>({
     cron,
     ...storeOptionsOf(connect),
-    ...withEnvironment(options.connect, withLogger(settings)),
+    ...withShortLease(withEnvironment(options.connect, withLogger(settings))),
     connect,
   })
-  passDefaultsOn(connection.zk, version)
-  return connection
 }
 
 /**
@@ -181,17 +186,17 @@ export async function connectCluster<Tasks = cluster.AnyTaskModule>(
  * embedded server.
  *
  * @example
- * const agent = await startAgent({ defaults: '0.10', connect: 'zk1:2181', nodes: 3, command: ['node', 'app.js'] })
+ * const agent = await startAgent({ connect: 'zk1:2181', nodes: 3, command: ['node', 'app.js'] })
  */
 export async function startAgent(
   options:
-    | WithAnyLogger<WithDefaultConnect<cluster.AgentOptions>>
-    | WithAnyLogger<WithDefaultConnect<cluster.CommandAgentOptions>>
-    | (WithAnyLogger<WithDefaultConnect<cluster.AgentOptions>> & DefaultsOptions)
-    | (WithAnyLogger<WithDefaultConnect<cluster.CommandAgentOptions>> & DefaultsOptions),
+    | (WithAnyLogger<WithDefaultConnect<cluster.AgentOptions>> & RetiredOptions<'connection'>)
+    | (WithAnyLogger<WithDefaultConnect<cluster.CommandAgentOptions>> & RetiredOptions<'connection'>),
 ): Promise<cluster.Agent> {
   refuseConnectString('startAgent', options)
-  const settings = applyDefaults('startAgent', options, cluster.checkAgentOptions).options as typeof options
+  const settings = withoutRetired('connection', options) as typeof options
+  // Check first, because a default can hide a misspelled option.
+  cluster.checkAgentOptions(settings as object)
   const connect = resolveTarget(options.connect)
   const env = {
     ...(connect instanceof EmbeddedEngine && { CONCLAVE_CONNECT: SCHEME + connect.folder }),
@@ -199,6 +204,7 @@ export async function startAgent(
   }
   return cluster.startAgent({
     ...withEnvironment(options.connect, settings),
+    ...agentDefaultsOf(settings),
     logger: withLogger(options).logger,
     connect,
     env,

@@ -30,8 +30,6 @@ export type DaemonEvent =
       readonly agent: Agent
       readonly listen: Endpoint | undefined
     }
-  /** A replica has exited with code 0, possibly because its standard input has ended. */
-  | { readonly type: 'inputEnded'; readonly name: string; readonly advice: string }
   /** What applying an edited file has done. A caller on this host gets the same sentences. */
   | { readonly type: 'appEnded' | 'rolledBack' | 'applyFailed'; readonly description: string }
   /** `--watch` restarts the replicas of a program, or the nodes of task modules. */

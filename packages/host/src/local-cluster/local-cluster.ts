@@ -11,11 +11,12 @@ import {
   WorkingFolder,
   type Logger,
   type OptionNames,
+  withoutRetired,
+  type RetiredOptions,
 } from '@conclave/core'
 import { checkServerFolder, EmbeddedEngine } from '@conclave/launcher'
 import { readClientConfig } from '../base/client-config.ts'
 import { resolveTarget } from '../connect/connect.ts'
-import { applyDefaults, type DefaultsOptions } from '../defaults/apply-defaults.ts'
 import { builtProgram } from '../base/built-module.ts'
 import { checkOfCopy } from '../base/parse-check.ts'
 import { startUntilUp } from './start-until-up.ts'
@@ -159,9 +160,9 @@ const OPTIONS: OptionNames<LocalClusterOptions> = {
  * await using cluster = await connectCluster({ connect: local.connect })
  */
 export async function startLocalCluster(
-  options: LocalClusterOptions | (LocalClusterOptions & DefaultsOptions),
+  options: LocalClusterOptions & RetiredOptions<'connection'>,
 ): Promise<LocalCluster> {
-  const settings = applyDefaults('startLocalCluster', options).options
+  const settings = withoutRetired('connection', options)
   checkOptions('startLocalCluster', settings, OPTIONS)
   return startLocalAgent(settings)
 }

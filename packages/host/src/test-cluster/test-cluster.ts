@@ -5,11 +5,10 @@ import {
   type ClusterClient,
   type JoinOptions,
 } from '@conclave/cluster'
-import { realClock, silentLogger, UsageError } from '@conclave/core'
+import { realClock, UsageError, withoutRetired, type RetiredOptions } from '@conclave/core'
 import type { WaitOptions } from '@conclave/recipes'
 import { inMemoryServer, type InMemoryServer } from '@conclave/testing'
 import { connectCluster, joinCluster } from '../connect/connect.ts'
-import { applyDefaults, type DefaultsOptions } from '../defaults/apply-defaults.ts'
 import { TimeSkipper } from './time-skipper.ts'
 
 const DEFAULT_SLOTS = 10
@@ -25,11 +24,6 @@ const RESERVED = ['connect', 'platform', 'nodeId', 'port', 'closeOnSignal', 'max
 export interface TestClusterOptions extends Omit<JoinOptions, (typeof RESERVED)[number]> {
   /** How many nodes run tasks. A further node leads. Default 1. */
   readonly workers?: number | undefined
-  /**
-   * Whether `settle`, `skip` and `skipAll` wait for the handlers of topics until their timeout. Otherwise they warn and resolve
-   * after two seconds. Default `false`, and `true` with `defaults`.
-   */
-  readonly awaitSlowSubscribers?: boolean | undefined
 }
 
 /**
@@ -64,31 +58,24 @@ export interface TestCluster<Tasks = AnyTaskModule> extends AsyncDisposable {
  * the cluster. Throws `UsageError` and `TaskModuleError`.
  *
  * @example
- * await using local = await testCluster({ defaults: '0.10', tasks: new URL('./tasks.js', import.meta.url) })
+ * await using local = await testCluster({ tasks: new URL('./tasks.js', import.meta.url) })
  * const task = await local.cluster.queue('mails').add('remind', 'ada@example.com', { delayMs: 86_400_000 })
  * await local.skipAll()
  * console.log(await task.result())
  */
 export async function testCluster<Tasks = AnyTaskModule>(
-  options: TestClusterOptions & DefaultsOptions = {},
+  options: TestClusterOptions & RetiredOptions<'connection' | 'testCluster'> = {},
 ): Promise<TestCluster<Tasks>> {
-  const { options: settings, version } = applyDefaults('testCluster', options)
-  const { workers = 1, awaitSlowSubscribers = false, ...given } = settings
+  const { workers = 1, ...given } = withoutRetired('connection', withoutRetired('testCluster', options))
   if (!Number.isInteger(workers) || workers < 1)
     throw new UsageError(`workers is ${workers}; it must be a whole number from 1`)
-  if (typeof awaitSlowSubscribers !== 'boolean')
-    throw new UsageError('awaitSlowSubscribers must be true or false')
   const reserved = RESERVED.find(name => name in given)
   if (reserved !== undefined) throw new UsageError(`a test cluster has no option '${reserved}'`)
   // The server begins at the same time, also if the test has faked the date.
   const fakedMs = Date.now() - realClock.wallMs()
   const clock = new SkippingClock({ ...realClock, wallMs: () => realClock.wallMs() + fakedMs })
   const server = await inMemoryServer({ maxSessionTimeoutMs: SESSION_TIMEOUT_MS })
-  const skipper = new TimeSkipper(clock, {
-    server: server.endpoint,
-    isStrict: awaitSlowSubscribers,
-    logger: given.logger ?? silentLogger,
-  })
+  const skipper = new TimeSkipper(clock, server.endpoint)
   const nodes: ClusterNode<Tasks>[] = []
   let cluster: ClusterClient<Tasks> | undefined
   const stop = async (): Promise<void> => {
@@ -98,10 +85,9 @@ export async function testCluster<Tasks = AnyTaskModule>(
     await server.close()
   }
   try {
-    const { cluster: name, auth, sasl, tls, store, valueStore, logger, signal, shedLoad } = given
+    const { cluster: name, auth, sasl, tls, store, valueStore, logger, signal } = given
     const shared = {
-      ...{ cluster: name, auth, sasl, tls, store, valueStore, logger, signal, shedLoad },
-      defaults: version,
+      ...{ cluster: name, auth, sasl, tls, store, valueStore, logger, signal },
       ...(given.cron && { cron: given.cron }),
       connect: server.connectString,
       sessionTimeoutMs: given.sessionTimeoutMs ?? SESSION_TIMEOUT_MS,

@@ -1,7 +1,7 @@
 import type { SkippingClock } from '@conclave/cluster'
-import { checkOptions, ClosedError, sleep, TimeoutError, UsageError } from '@conclave/core'
+import { checkOptions, ClosedError, sleep, TimeoutError, UsageError, type Endpoint } from '@conclave/core'
 import type { WaitOptions } from '@conclave/recipes'
-import { SubscriberWait, type SubscriberWaitOptions } from './subscriber-wait.ts'
+import { SubscriberWait } from './subscriber-wait.ts'
 
 const DEFAULT_TIMEOUT_MS = 30_000
 const POLL_MS = 1
@@ -9,13 +9,13 @@ const POLL_MS = 1
 /** Moves the time of the queues from one due time to the next, and lets the tasks and the subscribers run in between. */
 export class TimeSkipper {
   readonly #clock: SkippingClock
-  readonly #subscribers: SubscriberWaitOptions
+  readonly #server: Endpoint
   #isSkipping = false
   #isClosed = false
 
-  constructor(clock: SkippingClock, subscribers: SubscriberWaitOptions) {
+  constructor(clock: SkippingClock, server: Endpoint) {
     this.#clock = clock
-    this.#subscribers = subscribers
+    this.#server = server
   }
 
   /** With `Infinity`, the time stays at the last due time. */
@@ -42,7 +42,7 @@ export class TimeSkipper {
   ): Promise<void> {
     const clock = this.#clock
     const deadlineMs = clock.nowMs() + timeoutMs
-    const subscribers = new SubscriberWait(clock, this.#subscribers, timeoutMs)
+    const subscribers = new SubscriberWait(clock, this.#server, timeoutMs)
     let waitedFor = 'the queues'
     for (let leftMs = ms; ; await sleep(clock, POLL_MS, signal)) {
       if (this.#isClosed) throw new ClosedError('the test cluster')
@@ -55,7 +55,7 @@ export class TimeSkipper {
         const dueMs = Math.floor(dueInMs)
         const isDue = dueMs <= leftMs && dueMs < Infinity
         if (!isDue && (leftMs === 0 || leftMs === Infinity)) {
-          if (subscribers.mayEnd(call)) return
+          if (subscribers.busy === undefined) return
         } else if (subscribers.mayJump) {
           clock.skip(isDue ? dueInMs : leftMs)
           leftMs -= isDue ? dueMs : leftMs

@@ -22,7 +22,8 @@ import type { TopicMeter } from './topic-meter.ts'
 import { pollIntervalMs } from './topic-rules.ts'
 
 const WARNING_INTERVAL_MS = 10_000
-const LAG_WARNING_MS = 5_000
+/** Without a limit, lag still causes a warning after this time. */
+export const DEFAULT_MAX_LAG_MS = 5_000
 /** A batch can have thousands of messages. Their handlers yield to the event loop this often, so that heartbeats continue. */
 const MAX_BUSY_MS = 20
 
@@ -63,7 +64,7 @@ export class Subscriber implements Subscription {
       this.#changed.resolve()
     })
     this.#lag = new LagWatch(zk.platform.clock, {
-      limitMs: Number.isFinite(options.maxLagMs) ? options.maxLagMs! : LAG_WARNING_MS,
+      limitMs: Number.isFinite(options.maxLagMs) ? options.maxLagMs! : DEFAULT_MAX_LAG_MS,
       reportDelayMs: () => options.meter.reportDelayMs,
       onChange: report => this.#onLag(report),
       publish: report => this.#reportLag(report),

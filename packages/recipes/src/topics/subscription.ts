@@ -19,8 +19,8 @@ export interface SubscribeOptions extends WaitOptions {
   /** Runs in place of the messages that the handler has missed. Clear your cache or reload your state here. */
   readonly onMissed: (missed: MissedMessages) => unknown
   /**
-   * While a message has waited longer than this for its handler to finish, `isLive` is `false`. Default: `Infinity`, or 5,000 with
-   * the defaults of 0.10. Lag causes a warning after this time, or after 5,000 ms without a limit.
+   * While a message has waited longer than this for its handler to finish, `isLive` is `false`, so that you can bypass a stale cache.
+   * Pass `Infinity` if the handler is slow by design. Lag causes a warning after this time, or after 5,000 ms without a limit. Default 5,000.
    */
   readonly maxLagMs?: number | undefined
   /** Called at each change of `isLive`. */

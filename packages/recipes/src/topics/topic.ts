@@ -1,12 +1,12 @@
 import { inspect } from 'node:util'
-import { checkDuration, NoAuthError, sheddable, withDefaults, type ZooKeeper } from '@conclave/client'
+import { checkDuration, NoAuthError, sheddable, type ZooKeeper } from '@conclave/client'
 import { checkOptions, codeOf, UsageError, type OptionNames } from '@conclave/core'
 import type { StandardSchemaV1 } from '../config/standard-schema.ts'
 import { limitedByListener, signalOf, WAIT_OPTIONS, type OnGiveUp, type WaitOptions } from '../wait.ts'
 import { Lanes } from './lanes.ts'
 import { encodeMessage, parseMessage } from './messages.ts'
 import { Publisher } from './publisher.ts'
-import { Subscriber } from './subscriber.ts'
+import { DEFAULT_MAX_LAG_MS, Subscriber } from './subscriber.ts'
 import type { SubscribeOptions, Subscription } from './subscription.ts'
 import { checkTopicName } from './topic-format.ts'
 import { TopicMeter } from './topic-meter.ts'
@@ -86,8 +86,8 @@ export class Topic<Message = unknown, Input = Message> {
         'subscribe needs the option onMissed, a function that runs after messages were missed',
       )
     checkOptions('subscribe', options, SUBSCRIBE_OPTIONS)
-    const { maxLagMs } = withDefaults(this.#zk, 'subscribe', { maxLagMs: options.maxLagMs })
-    if (maxLagMs !== undefined && !(typeof maxLagMs === 'number' && maxLagMs > 0))
+    const { maxLagMs = DEFAULT_MAX_LAG_MS } = options
+    if (!(typeof maxLagMs === 'number' && maxLagMs > 0))
       throw new UsageError(`maxLagMs must be a number of milliseconds above 0, it is ${inspect(maxLagMs)}`)
     return this.#call('subscribing', options, async ({ lanes, meter }, onGiveUp) => {
       const subscriber = new Subscriber(this.#zk, this.name, {

@@ -17,8 +17,6 @@ export interface Conventions {
   readonly readyTimeoutMs?: number | undefined
   /** The replica stops at SIGINT, or else at the message `shutdown`. */
   readonly stopsByMessage: boolean
-  /** Whether standard input stays open. Otherwise it is at its end from the start. */
-  readonly hasOpenInput?: boolean | undefined
   /** The healer waits this long after a replica has exited by itself. Exit code 0 is then no failure. */
   readonly restartDelayMs?: number | undefined
   /** Set if no stable port or port range leads to the assigned `PORT`. It says how to add a stable port. */

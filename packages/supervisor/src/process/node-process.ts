@@ -163,7 +163,8 @@ function startFamily(
           cwd,
           env: { ...inherited, ...env },
           stdio: [
-            conventions?.hasOpenInput ? 'pipe' : 'ignore',
+            // pm2 keeps standard input open, and some tools in watch mode exit when it ends.
+            conventions === undefined ? 'ignore' : 'pipe',
             pipe ?? 1,
             pipe ?? 2,
             ...(conventions?.hasChannel ? ['ipc' as const] : []),

@@ -49,7 +49,7 @@ export function createProxy(
     rules: { uncountedPaths: options.uncountedPaths ?? [], waitLimits: waitLimitsOf() },
     onFailure,
   }
-  const check = new ConnectedCheck(options.connectedPath, context.backends)
+  const check = new ConnectedCheck(options.connectedPath || undefined, context.backends)
   const server = createServer({ ...SERVER_OPTIONS, keepAliveTimeout: idleTimeoutMs }, (request, response) => {
     if (check.matches(request)) return check.answer(response)
     const forwarded = new ForwardedRequest(context, request, response)

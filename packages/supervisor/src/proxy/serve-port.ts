@@ -48,7 +48,7 @@ export function servePort(
   function listen(): void {
     reportFailures()
     isStarting = !backends.hasHealthy
-    awaitsReplica = isStarting && options.connectedPath !== undefined
+    awaitsReplica = isStarting && typeof options.connectedPath === 'string'
     listener.open()
   }
 

@@ -27,9 +27,9 @@ export interface StablePortOptions {
    * A path for a load balancer's check, such as `/connected`. The port answers it with 200 while the agent reaches its servers
    * and has a healthy replica, and otherwise with 503. It also answers 503 while this host cannot reach the leader of its
    * service, although another host can. The port then also refuses connections until the first replica is ready,
-   * so that the balancer tries another host. Default: every path goes to the replicas.
+   * so that the balancer tries another host. With `false`, every path goes to the replicas. Default `/.conclave/connected`.
    */
-  readonly connectedPath?: string | undefined
+  readonly connectedPath?: string | false | undefined
   /** The paths of health checks, which a load balancer may call too. They are no traffic. @internal */
   readonly uncountedPaths?: readonly string[] | undefined
 }
@@ -93,7 +93,7 @@ const OPTIONS: OptionNames<StablePortOptions> = {
 export function checkStablePort(options: StablePortOptions): void {
   checkOptions('listen', options, OPTIONS)
   const { connectedPath = '/' } = options
-  if (typeof connectedPath !== 'string' || !/^\/[\w.~/-]*$/.test(connectedPath))
+  if (connectedPath !== false && (typeof connectedPath !== 'string' || !/^\/[\w.~/-]*$/.test(connectedPath)))
     throw new UsageError(
       `listen.connectedPath is '${connectedPath}'; it must be a plain path, such as /connected`,
     )

@@ -1,10 +1,8 @@
 import type { ConfigVersion } from '@conclave/recipes'
 import { Command } from 'commander'
-import type { DefaultsVersion } from '@conclave/host/defaults/versions'
 import { versionAsJson } from './describe-version.ts'
 import { ProgramPerChange } from './program-per-change.ts'
-import { defaultValuesOf } from '../../input/default-flags.ts'
-import { defaultsOption } from '../../input/defaults-option.ts'
+import { retiredFlag } from '../../input/retired-flag.ts'
 import { aborted, interruptSignal } from '../../interrupt.ts'
 import { LineWriter } from '../../terminal/line-writer.ts'
 import { jsonLine, say } from '../../terminal/output.ts'
@@ -14,7 +12,6 @@ interface WatchOptions extends ConfigValues {
   readonly json?: true
   readonly localCopy?: string
   readonly retry?: boolean
-  readonly defaults?: DefaultsVersion
 }
 
 /** How long to wait for the first value. A supervisor can start the command again. */
@@ -36,10 +33,10 @@ export function watchCommand(): Command {
     .option('--json', 'also print the version, author and time')
     .option(
       '--retry',
-      'run a failed program again, with a backoff of up to 30 s, until it succeeds or the value changes',
+      'run a failed program again, with a backoff of up to 30 s, until it succeeds or the value changes (default)',
     )
-    .option('--no-retry', 'run the program once per value, even with --defaults')
-    .addOption(defaultsOption())
+    .option('--no-retry', 'run the program only once per value, even if it fails')
+    .addOption(retiredFlag())
     .addHelpText('after', '\nExample:\n  $ conclave config watch app/limits -- ./reload.sh')
     .action(watch)
 }
@@ -50,13 +47,13 @@ async function watch(
   options: WatchOptions,
   command: Command,
 ): Promise<void> {
-  const { json, localCopy, retry = defaultValuesOf(options.defaults, { configWatch: true }).retry } = options
+  const { json, localCopy, retry = true } = options
   const { RejectionRecord } = await import('@conclave/recipes')
   const connection = { ...options, waitForServer: localCopy === undefined }
   await withConfig(name, connection, command, async (config, zk) => {
     const signal = interruptSignal()
     const output = await LineWriter.open(undefined)
-    const settings = { retries: retry === true, rejection: new RejectionRecord(zk, config.path), signal }
+    const settings = { retries: retry, rejection: new RejectionRecord(zk, config.path), signal }
     const programs = program.length === 0 ? undefined : new ProgramPerChange(program, settings)
     const show = (version: ConfigVersion | null): void => {
       const value = jsonLine(version?.value ?? null)

@@ -48,7 +48,7 @@ export function restartCommand(): Command {
       `
 Deploy the new files to each host first. An agent rereads its ecosystem file.
 Ctrl-C stops the restart, and the remaining replicas keep running.
-Under 'up --rollback', every host then restores the last good release, as it does after a failure.
+Unless 'up' has --no-rollback, every host then restores the last good release, as it does after a failure.
 
 Examples:
   $ conclave restart --name web --bake 2m
@@ -108,5 +108,7 @@ function tellOfBake({ leftMs, message }: BakeProgress): void {
 }
 
 function tellOfInterrupt(): void {
-  say("The restart is interrupted. Agents with --rollback roll back, and 'conclave status' shows what runs.")
+  say(
+    "The restart is interrupted. Agents with rollbacks restore the last good release, and 'conclave status' shows what runs.",
+  )
 }

@@ -11,12 +11,12 @@ import { isEcosystemFile } from '../../input/ecosystem-name.ts'
 import { isOwnSetting } from '../../ecosystem/own-settings.ts'
 import { checkProgram } from '../../guard/check-program.ts'
 import { addConnectionOptions } from '../../input/connection-options.ts'
-import { defaultsOption } from '../../input/defaults-option.ts'
 import { memoryLimit } from '../../input/memory-limit.ts'
 import { addNodeOptions } from '../../input/node-options.ts'
 import { withholdOperatorVariables } from '../../input/operator-variables.ts'
 import { nodesOption } from '../../input/options.ts'
 import { list, positiveDuration } from '../../input/quantities.ts'
+import { retiredFlag } from '../../input/retired-flag.ts'
 import { atStart, fallBack, locateForRestarts, orLastGood } from '../../input/start-folder.ts'
 import { dashboardTrustOption } from '../../input/trust-option.ts'
 import { interruptSignal } from '../../interrupt.ts'
@@ -25,7 +25,7 @@ import { restartIfFrozen } from '../../systemd/restart-if-frozen.ts'
 import { takeStartReport } from '../../systemd/start-report.ts'
 import { sayAt } from '../../terminal/output.ts'
 import { onDaemonEvent } from './on-daemon-event.ts'
-import { connectOf, withDefaults, type UpFlags, type UpOptions } from './up-options.ts'
+import { connectOf, withDefaults, type UpOptions } from './up-options.ts'
 
 /** A program passes these to `joinCluster` itself. */
 const NODE_FLAGS =
@@ -52,7 +52,7 @@ export function upCommand(): Command {
       '[program...]',
       "pm2's ecosystem file, or after -- a program and its arguments (default: nodes that run --tasks)",
     )
-    .addOption(defaultsOption())
+    .addOption(retiredFlag())
     .option('--detach', 'run in the background, and return when the replicas are ready')
     .addOption(
       new Option(
@@ -94,14 +94,14 @@ export function upCommand(): Command {
     )
     .option(
       '--rollback',
-      "pin the program's folder and variables, and roll a failed restart back on every host",
+      "pin the program's folder and variables, and roll a failed restart back on every host; behind --listen and without --check, a replica must answer HEAD / (default for a program)",
     )
-    .option('--no-rollback', 'always start the files on disk, even with --defaults')
+    .option('--no-rollback', 'always start the files on disk')
     .option(
       '--start-offline',
-      'if no server answers within 10s of the start, run the last known plan and keep connecting',
+      'if no server answers within 10s of the start, run the last known plan and keep connecting (default for a program or app, if the user has a home folder or XDG_DATA_HOME)',
     )
-    .option('--no-start-offline', 'always wait for a server, even with --defaults')
+    .option('--no-start-offline', 'always wait for a server, because the saved plan misses a later stop')
     .addOption(dashboardTrustOption())
     .option('--no-overlap', 'during a restart, always stop a replica before starting its replacement')
     .option(
@@ -123,15 +123,15 @@ A replica is ready while --check passes, and is replaced after three failed chec
 With --systemd, the program runs as the user app, with the variables of /etc/conclave-NAME.env instead of your shell's.
 
 Examples:
-  $ conclave up ecosystem.config.js --defaults 0.10 --env production --detach
-  $ conclave up --defaults 0.10 --name web -n 3 --listen 0.0.0.0:3000 --max-memory 512MB -- node web.js
-  $ conclave up --defaults 0.10 -n 3 --check 'http://127.0.0.1:$PORT/health' -- node app.js
+  $ conclave up ecosystem.config.js --env production --detach
+  $ conclave up --name web -n 3 --listen 0.0.0.0:3000 --max-memory 512MB -- node web.js
+  $ conclave up -n 3 --check 'http://127.0.0.1:$PORT/health' -- node app.js
   $ conclave up --nodes 4 --tasks ./tasks.js --cluster words`,
     )
     .action(up)
 }
 
-async function up(words: readonly string[], flags: UpFlags, command: Command): Promise<void> {
+async function up(words: readonly string[], flags: UpOptions, command: Command): Promise<void> {
   const caller = Caller.take()
   const file = !process.argv.includes('--') && isEcosystemFile(words[0] ?? '') ? words[0] : undefined
   const options = withDefaults(flags, file === undefined && words.length > 0)
@@ -167,7 +167,6 @@ async function up(words: readonly string[], flags: UpFlags, command: Command): P
     environment: options.env,
     only: options.only,
     flags: command.options,
-    defaults: flags.defaults,
     startOffline: options.startOffline,
   })
   // Another process evaluates the file while this one loads the agent.

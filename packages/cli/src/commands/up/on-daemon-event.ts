@@ -32,8 +32,6 @@ export function onDaemonEvent(event: DaemonEvent): void {
       tellIfIdle(event.agent, event.name)
       if (event.listen !== undefined) tellAddress(event.name, event.listen)
       return
-    case 'inputEnded':
-      return sayAt('warn', `${event.name}: ${event.advice}`)
     case 'appEnded':
     case 'rolledBack':
       return say(event.description)

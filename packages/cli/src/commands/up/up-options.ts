@@ -1,9 +1,7 @@
 import { UsageError } from '@conclave/core'
 import type { Command } from 'commander'
-import type { DefaultsVersion } from '@conclave/host/defaults/versions'
-import { canSavePlan } from '@conclave/host/defaults/default-options'
+import { canSavePlan, DEFAULT_CONNECTED_PATH } from '@conclave/host/connect/agent-defaults'
 import type { ProgramValues } from '@conclave/host/daemon/plan/program-values'
-import { defaultValuesOf } from '../../input/default-flags.ts'
 import type { ConnectionValues } from '../../input/connection-options.ts'
 import type { NodeValues } from '../../input/node-options.ts'
 import type { DashboardTrust } from '../../input/trust-option.ts'
@@ -21,16 +19,11 @@ export interface UpOptions extends ConnectionValues, NodeValues, ProgramValues {
   readonly dashboardTrust?: DashboardTrust
 }
 
-/** The flags as the user has given them. */
-export interface UpFlags extends UpOptions {
-  readonly defaults?: DefaultsVersion
-}
-
-/** Replaces `--defaults` with its values, so that the version reaches no replica. Each app of an ecosystem file gets its own values. */
-export function withDefaults({ defaults, ...given }: UpFlags, hasProgram: boolean): UpOptions {
+/** Adds the defaults of a program after `--`. Each app of an ecosystem file gets its own defaults. */
+export function withDefaults(given: UpOptions, hasProgram: boolean): UpOptions {
   if (!hasProgram) return given
-  const conditions = { program: true, savedPlan: canSavePlan(), stablePort: given.listen !== undefined }
-  return { ...defaultValuesOf(defaults, conditions), ...given }
+  const portDefaults = given.listen && { connectedPath: DEFAULT_CONNECTED_PATH }
+  return { rollback: true, startOffline: canSavePlan(), ...portDefaults, ...given }
 }
 
 /** Returns `--connect` if it applies. Throws `UsageError` if the user gave `--data-dir` as well. */

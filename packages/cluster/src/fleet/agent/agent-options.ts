@@ -53,12 +53,14 @@ export interface AgentSettings extends ClusterOptions {
   readonly leaderTrial?: 'drain' | 'serve' | 'off' | undefined
   /**
    * Pins the release of a `command`: the real path of the working folder, and the variables. Healing and scaling then use the last
-   * good release. A restart takes the release on disk, and every host rolls back unless all hosts pass. Default `false`.
+   * good release. A restart takes the release on disk, and every host rolls back unless all hosts pass. With `listen` and without
+   * `health`, a new replica must answer `HEAD /`. Default: `true` with `command`.
    */
   readonly rollback?: boolean | undefined
   /**
    * Saves each plan of a `command` on this host. If a later start reaches no server within 10 s, the agent runs that plan and keeps
-   * connecting. The plan may be stale: it misses each stop, drain and deployment since this host was last connected. Default `false`.
+   * connecting. The plan may be stale: it misses each stop, drain and deployment since this host was last connected.
+   * Default: `true` with `command` and without `outageMs`, if the user has a home folder or `XDG_DATA_HOME`.
    */
   readonly startOffline?: boolean | undefined
   /** The range from which each replica gets a free port. Default: any free port. */
@@ -125,9 +127,6 @@ const OPTIONS: OptionNames<AgentOptions & CommandAgentOptions> = {
   sasl: true,
   tls: true,
   maxStallMs: true,
-  shedLoad: true,
-  passSignal: true,
-  closeWebSockets: true,
   shortLease: true,
   waitForRestart: true,
 }

@@ -11,7 +11,7 @@ import { tickFinder, type TimerTimes } from './tick-times.ts'
  * shutdown waits for a running tick. The claims are stored at `/ticks/NAME`. Throws `UsageError`.
  *
  * @example
- * const cluster = await connectCluster({ defaults: '0.10' })
+ * const cluster = await connectCluster()
  * setInterval(oncePerCluster(cluster, 'cleanup', 60_000, () => console.log('cleaning up')), 60_000)
  */
 export function oncePerCluster<This, Args extends unknown[], Result>(

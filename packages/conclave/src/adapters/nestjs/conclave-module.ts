@@ -3,17 +3,13 @@
 
 import type { ModulesContainer, Reflector } from '@nestjs/core'
 import type { AnyTaskModule, ClusterClient, ConnectClusterOptions } from '@conclave/cluster'
-import { describeFields, isRecord, UsageError, type Logger } from '@conclave/core'
+import { describeFields, isRecord, UsageError, type Logger, type RetiredOptions } from '@conclave/core'
 import { connectCluster, type WithAnyLogger, type WithDefaultConnect } from '@conclave/host/connect/connect'
-import type { DefaultsOptions } from '@conclave/host/defaults/apply-defaults'
 import { AppLifecycle } from './app-lifecycle.ts'
 import { ConclaveHealthIndicator } from './health-indicator.ts'
 import { loadNest } from './load-nest.ts'
 
-/** Never change this version: programs rely on the defaults that they got without asking. */
-const DEFAULTS = '0.10'
-
-const SIGNAL_OPTIONS = ['closeOnSignal', 'passSignal', 'shutdownTimeoutMs'] as const
+const SIGNAL_OPTIONS = ['closeOnSignal', 'shutdownTimeoutMs'] as const
 
 const OPTIONS = Symbol('the options of ConclaveModule')
 const OUTER_HOOKS = Symbol('the outer hooks of ConclaveModule')
@@ -28,11 +24,11 @@ export type Conclave<Tasks = AnyTaskModule> = ClusterClient<Tasks>
 /** The injection token of the connection. It is also the type, so `constructor(private cluster: Conclave)` needs no `@Inject`. */
 export const Conclave = class Conclave {} as unknown as abstract new () => ClusterClient
 
-/** The options of `connectCluster`, without those for signals. `defaults` is `'0.10'`, and `logger` passes warnings and errors to Nest. */
+/** The options of `connectCluster`, without those for signals. By default, `logger` passes warnings and errors to Nest. */
 export type ConclaveModuleOptions = WithAnyLogger<
-  WithDefaultConnect<Omit<ConnectClusterOptions, 'closeOnSignal' | 'passSignal' | 'shutdownTimeoutMs'>>
+  WithDefaultConnect<Omit<ConnectClusterOptions, 'closeOnSignal' | 'shutdownTimeoutMs'>>
 > &
-  DefaultsOptions
+  RetiredOptions<'connection'>
 
 /** The options of `ConclaveModule.forRootAsync`, as in Nest's own modules. */
 export interface ConclaveModuleAsyncOptions {
@@ -104,8 +100,8 @@ async function connect(options: ConclaveModuleOptions, modules: ModulesContainer
   const refused = SIGNAL_OPTIONS.find(name => Reflect.get(options, name) !== undefined)
   if (refused !== undefined)
     throw new UsageError(`ConclaveModule has no option ${refused}: call app.enableShutdownHooks() instead`)
-  const { defaults = DEFAULTS, logger = nestLogger() } = options
-  const cluster = await connectCluster({ ...options, defaults, logger })
+  const { logger = nestLogger() } = options
+  const cluster = await connectCluster({ ...options, logger })
   ownConnections.add(cluster)
   return cluster
 }

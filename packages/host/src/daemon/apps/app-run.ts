@@ -22,10 +22,6 @@ import { sourcesOf, watchSources, type Sources } from '../watch/watch-sources.ts
 /** How Node.js, Bun, Python, Go, Java and Windows report a taken port. */
 const COLLISION = /EADDRINUSE|address (is )?already in use|only one usage of each socket address/i
 
-/** For an app that has exited with code 0. Tools in watch mode do that at the end of their input. */
-const ENDED_INPUT_ADVICE =
-  'unlike pm2, Conclave ends standard input at once; if the app exits because of that, add conclave: { openStdin: true }'
-
 export interface AppParts {
   readonly connect: string
   readonly recipes: RecipeSource
@@ -54,7 +50,6 @@ export class AppRun {
   #startedAtMs = 0
   /** Why the stable port cannot listen. */
   #portProblem: string | undefined
-  #inputAdvice: string | undefined
 
   private constructor(app: PlannedApp, local: LocalCluster, parts: AppParts, context: DaemonContext) {
     this.app = app
@@ -124,9 +119,6 @@ export class AppRun {
     this.#startedAtMs = nodeClock.wallMs()
     this.#output.configure(logs, recipe.folder)
     emit({ type: 'appStarting', name, agent, signal })
-    agent.on('exited', ({ code, problem }) => {
-      if (code === 0 && problem !== undefined && !signal.aborted) this.#reportEndedInput()
-    })
     const sources = await this.#readSources()
     await startWithServer(this.local, own => agent.start(own), signal)
     const isServing = agent.size > 0 && this.#portProblem === undefined
@@ -150,7 +142,7 @@ export class AppRun {
       return { reason: prefix + this.#portProblem, isSlow: false }
     if (outcome === undefined) return undefined
     if (outcome.isFallback) return { ...outcome, reason: `${name}: ${outcome.reason}` }
-    const advice = describeCollision(this.app, this.lastFailure) ?? this.#inputAdvice ?? this.app.advice
+    const advice = describeCollision(this.app, this.lastFailure) ?? this.app.advice
     return {
       ...outcome,
       reason:
@@ -193,13 +185,6 @@ export class AppRun {
   close(): Promise<void> {
     this.#closed.abort()
     return this.local.close()
-  }
-
-  #reportEndedInput(): void {
-    const { name, recipe } = this.app
-    if (this.#inputAdvice !== undefined || recipe.conventions.hasOpenInput) return
-    this.#inputAdvice = ENDED_INPUT_ADVICE
-    this.#context.emit({ type: 'inputEnded', name, advice: ENDED_INPUT_ADVICE })
   }
 
   async #prepareChecks({ settings, recipe }: PlannedApp): Promise<void> {
