@@ -50,8 +50,8 @@ export async function writeStorelessHubs() {
 }
 
 /** Leaves a data folder in `markers` for each file that an installation or a migration leaves for the next start. */
-export async function writeMarkers() {
-  const { stagedBackupOf } = await load('conclave/dist/cli/commands/hub/staged-backup.js')
+export async function writeMarkers(cliFolder = 'conclave/dist/cli') {
+  const { stagedBackupOf } = await load(`${cliFolder}/commands/hub/staged-backup.js`)
   const [permitted, staged, adopted] = ['permitted', 'staged', 'adopted'].map(name => join('markers', name))
   process.chdir(folder)
   await new PeerFolder(permitted).setPermission(true)
@@ -70,13 +70,13 @@ export async function writeMarkers() {
 }
 
 /** Leaves the folder `offline-agent`, with the plan and the saved log of a detached agent that ran two replicas. */
-export async function writePlanAndLogs() {
+export async function writePlanAndLogs(up = OFFLINE_UP) {
   mkdirSync(WRITTEN_ROOT)
   const { hub, connect } = await startHub(join(WRITTEN_ROOT, 'hub'))
   const { cwd, env } = deploy(WRITTEN_ROOT, 'good')
   const options = { cwd, env: { ...env, CONCLAVE_CONNECT: connect } }
   try {
-    await conclave(OFFLINE_UP.toSpliced(1, 0, '--detach'), options)
+    await conclave(up.toSpliced(1, 0, '--detach'), options)
     await conclave(['scale', '--name', 'web', '2'], options)
     await until(async () => (await conclave(['logs', '--saved'], options)).includes('web.1 |'))
   } finally {

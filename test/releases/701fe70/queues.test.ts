@@ -1,10 +1,10 @@
 // @module-tag ci
 
 import { join } from 'node:path'
-import { connectCluster, joinCluster } from '@conclave/cluster'
+import { checkBackup, connectCluster, joinCluster } from '@conclave/cluster'
 import { expect, test } from 'vitest'
 import { FLOWS } from '../data/writing.mjs'
-import { open } from '../open-data.ts'
+import { dataOf, open } from '../open-data.ts'
 
 const old = input => ({ input, by: 'the release' })
 const today = input => ({ input, by: 'today' })
@@ -89,4 +89,10 @@ test.each([
     'paged',
   ])
   expect((await cluster.status()).damage ?? []).toEqual([])
+})
+
+test('incomplete backup of 701fe70 - is found out, although it notes no gap', async () => {
+  expect(await checkBackup(join(dataOf('701fe70'), 'incomplete.backup'))).toMatchObject({
+    lacks: '11 objects of the store and 1 large value, with at least 585 tasks',
+  })
 })

@@ -59,9 +59,9 @@ export async function awaitOutcomes(job, count = Infinity) {
 
 /** Moves everything so far into a compressed snapshot. What follows stays in a log. */
 export async function takeSnapshot({ folder, zk }, dataDir = 'server') {
-  const { czxid } = await zk.create('/ticks').then(() => zk.exists('/ticks'))
+  const { czxid } = await zk.create('/filler').then(() => zk.exists('/filler'))
   const isLater = name => name.startsWith('snapshot.') && Number.parseInt(name.split('.')[1], 16) > czxid
-  while (!readdirSync(join(folder, dataDir, 'version-2')).some(isLater)) await zk.setData('/ticks', null)
+  while (!readdirSync(join(folder, dataDir, 'version-2')).some(isLater)) await zk.setData('/filler', null)
 }
 
 export async function writeZnodes({ release, server, zk }) {
