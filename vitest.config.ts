@@ -79,23 +79,6 @@ const projects = [
   { test: { ...settingsOf('alone'), maxWorkers: 1, sequence: { groupOrder: 1 } } },
 ]
 
-/** `scripts/test/previous-release.mjs` names a checkout of that release. */
-function previousProjects(folder: string) {
-  return ['system', 'alone'].map((name, groupOrder) => ({
-    test: {
-      ...settingsOf(name),
-      root: folder,
-      include: paths!.filter(path => projectOf({ path, text: '' }) === name),
-      // Each run has a new folder, so a cache would only grow.
-      experimental: { fsModuleCache: false },
-      sequence: { groupOrder },
-      ...(name === 'alone' && { maxWorkers: 1 }),
-    },
-  }))
-}
-
-const previous = process.env.CONCLAVE_PREVIOUS_TESTS
-
 export default defineConfig({
   test: {
     // More workers starve the tests' servers, and sessions expire.
@@ -108,6 +91,6 @@ export default defineConfig({
         description: `Requires ${requires}.`,
       })),
     ],
-    projects: previous === undefined ? projects : previousProjects(previous),
+    projects,
   },
 })

@@ -8,7 +8,7 @@ import { delimiter, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { isProvided, provide, TEST_PROGRAMS, toolOf } from './programs.mjs'
-import { builtRelease, RELEASES, releaseTag } from './releases.mjs'
+import { builtRelease, PREVIOUS_RELEASE } from './releases.mjs'
 import { root } from './workspaces.mjs'
 import {
   currentZooKeeper,
@@ -59,9 +59,7 @@ export const NEEDS = {
   // Ubuntu has apt-get, but ships Chromium only as a snap.
   browser: { ...unpacked('chromium', 'unpack-browser.sh'), requires: 'Debian', canProvide: isDebian },
   ...Object.fromEntries(TEST_PROGRAMS.map(name => [name, program(name)])),
-  ...Object.fromEntries(
-    Object.entries(RELEASES).map(([version, commit]) => [releaseTag(version), release(commit)]),
-  ),
+  'previous-release': release(PREVIOUS_RELEASE),
 }
 
 /** Returns the needs among these tags that this machine neither has nor can provide. */

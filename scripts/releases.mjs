@@ -1,4 +1,4 @@
-// Builds releases from the history of this repository, for the tests and the benchmarks that run them.
+// Builds a release from the history of this repository, for the tests with the tag `previous-release` and for benchmarks.
 
 import { execFile } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 
-/** The commit of each release, oldest first. A test that runs a release has a tag such as `release-0-4-0`. */
+/** The commit of each release, oldest first. Tests open the data of all, but run only the last. */
 export const RELEASES = {
   '0.1.0': 'a387db4',
   '0.2.0': '3a6d54c',
@@ -23,11 +23,6 @@ export const RELEASES = {
 
 export const PREVIOUS_VERSION = Object.keys(RELEASES).at(-1)
 export const PREVIOUS_RELEASE = RELEASES[PREVIOUS_VERSION]
-
-/** Vitest ends a file's tag at the first dot. */
-export function releaseTag(version) {
-  return `release-${version.replaceAll('.', '-')}`
-}
 
 const run = promisify(execFile)
 const root = fileURLToPath(new URL('..', import.meta.url))

@@ -2,8 +2,7 @@
 //
 //   npm test                     lint, and the tier `quick`
 //   npm test -- --ci             adds the tier `ci`, and the `full` tests of the latest changes
-//   npm test -- --full           adds both tiers whole, and the tests of the previous release; resumes an earlier run
-//   npm test -- --previous ...   only the tests of the previous release, or those that the further arguments select
+//   npm test -- --full           adds both tiers whole; resumes an earlier run
 //   npm test -- --changed REV    only the tests of the areas that have changed since REV, in all tiers
 //   npm test -- --durations      runs nothing, and copies the durations from the last `--full` into the table
 //   npm test -- FILE [OPTIONS]   only Vitest, with the tests of all tiers
@@ -15,7 +14,6 @@ import { changedSince, isCommit, latestChanges, upstreamBase } from './test/chan
 import { checkFormat, lint } from './test/checks.mjs'
 import { writeDurations } from './test/durations.mjs'
 import { codeOf, passesOf } from './test/passes.mjs'
-import { runPreviousTests } from './test/previous-release.mjs'
 import { runVitest } from './test/run-vitest.mjs'
 import { describeSelection, filesOfChange, select } from './test/selection.mjs'
 import { readSources } from './test/sources.mjs'
@@ -57,24 +55,19 @@ function stagesOf(args) {
     { name: 'format', run: () => checkFormat(paths) },
     tier('quick'),
   ]
-  const previous = words => ({
-    name: 'tests of the previous release',
-    run: passes => runPreviousTests(words, passes),
-  })
   const line = args.join(' ')
   // Prettier needs a minute for all files.
   if (line === '') return quick(changedSince(upstreamBase()))
   if (line === '--ci')
     return [...quick(['.']), tier('ci'), part('full', select(filesOf('full'), latestChanges(), seed))]
-  if (line === '--full') return resumable([...quick(['.']), tier('ci'), tier('full'), previous([])])
-  if (args[0] === '--previous') return [previous(args.slice(1))]
+  if (line === '--full') return resumable([...quick(['.']), tier('ci'), tier('full')])
   if (line === '--durations') return [{ name: 'durations', run: copyDurations }]
   if (!args.some(word => /^--(ci$|full$|durations$|changed)/.test(word)))
     return [{ name: 'tests', run: () => runVitest(args) }]
   const revision = /^--changed[ =]([^-\s]\S*)$/.exec(line)?.[1]
   if (revision === undefined)
     return refuse(
-      'usage: npm test -- [--ci | --full | --changed REV | --durations | [--previous] FILE... [OPTIONS OF VITEST]]',
+      'usage: npm test -- [--ci | --full | --changed REV | --durations | FILE... [OPTIONS OF VITEST]]',
     )
   if (!isCommit(revision)) return refuse(`--changed needs a commit, but git does not know "${revision}".`)
   return [part(undefined, filesOfChange(filesOf(), changedSince(revision)))]

@@ -37,7 +37,7 @@ export const AREAS = {
   docs: `docs/ README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md scripts/reference test/docs/`,
   examples: `examples/ bench/search/ test/examples/ test/install/nestjs-example`,
   install: `package.json package-lock.json LICENSE bin/ scripts/{assemble,bundle,jars,manual,pack} test/install/`,
-  releases: `packages/conclave/src/{deprecated,entries}/ scripts/{record-release,releases} test/releases/`,
+  releases: `packages/conclave/src/entries/ scripts/releases test/releases/`,
   tooling: `. tsconfig vitest scripts/ packages/testing/ bench/ test/{architecture/,package,support/,testing/}`,
 }
 

@@ -11,10 +11,10 @@ const isLinuxCi = process.platform === 'linux' && isCi
 
 /**
  * Runs the tests of one tier, or else of all tiers. Returns how many passed, and one line for each failure.
- * `folder` is the checkout that has the tests, and `paths` limits the files. The tests in `expected` must fail.
+ * `folder` is Vitest's root, and `paths` limits the files.
  * With `passes`, the run skips the files that have passed, and records the others as they pass.
  */
-export function runVitest(args, { tier, paths, passes, env, folder = root, expected = [] } = {}) {
+export function runVitest(args, { tier, paths, passes, folder = root } = {}) {
   const earlier = passes?.read() ?? []
   const passedEarlier = earlier.reduce((sum, { tests }) => sum + tests, 0)
   if (earlier.length > 0) console.log(`${earlier.length} files have already passed on this code.`)
@@ -25,7 +25,7 @@ export function runVitest(args, { tier, paths, passes, env, folder = root, expec
   const report = join(root, '.cache', `test-report-${tier ?? process.pid}.json`)
   const flags = ['--allowOnly=false', '--reporter=default', '--reporter=json', `--outputFile.json=${report}`]
   const unhandledReport = join(root, '.cache', `unhandled-errors-${process.pid}.json`)
-  flags.push(`--reporter=${join(root, 'scripts/test/unhandled-reporter.mjs')}`)
+  flags.push(`--root=${folder}`, `--reporter=${join(root, 'scripts/test/unhandled-reporter.mjs')}`)
   if (passes !== undefined) flags.push(`--reporter=${join(root, 'scripts/test/passes-reporter.mjs')}`)
   for (const path of [report, unhandledReport]) rmSync(path, { force: true })
   const { status } = spawnSync(
@@ -35,7 +35,6 @@ export function runVitest(args, { tier, paths, passes, env, folder = root, expec
       cwd: root,
       env: {
         ...process.env,
-        ...env,
         CONCLAVE_TEST_TIER: tier,
         CONCLAVE_TEST_PLAN: plan,
         CONCLAVE_UNHANDLED_REPORT: unhandledReport,
@@ -49,7 +48,7 @@ export function runVitest(args, { tier, paths, passes, env, folder = root, expec
   printSlowest(files)
   printLeftOut(files)
   const isFiltered = args.some(word => /^(-t|--test-?name|--tags-?filter|--bail)|:\d+$/i.test(word))
-  const failures = files.flatMap(file => failuresOf(file, isFiltered, expected))
+  const failures = files.flatMap(file => failuresOf(file, isFiltered))
   failures.push(...takeUnhandledErrors(unhandledReport))
   const hasFailedFile = files.some(file => file.status === 'failed')
   if (status !== 0 && failures.length === 0 && !hasFailedFile)
@@ -76,15 +75,8 @@ function readReport(report, tier, folder) {
   })
 }
 
-/** Returns one line for each unexpected result in a file. */
-export function failuresOf({ path, tests, status, message }, isFiltered, expected = []) {
-  const listed = expected.filter(({ file }) => file === path)
-  const titles = listed.map(({ test }) => test)
-  const stale = listed
-    .filter(({ test: title, mayPass }) =>
-      tests.every(test => test.fullName !== title || (test.status === 'passed' && !mayPass)),
-    )
-    .map(({ test }) => test)
+/** Returns one line for each failure in a file. */
+function failuresOf({ path, tests, status, message }, isFiltered) {
   const failed = tests.filter(test => test.status === 'failed')
   if (status === 'failed' && failed.length === 0) return [`${path}: ${oneLine(message || 'see above')}`]
   // A skipped test proves nothing. Only a filter on the command line or a missing need excuses it.
@@ -92,10 +84,7 @@ export function failuresOf({ path, tests, status, message }, isFiltered, expecte
     test => !['passed', 'failed'].includes(test.status) && !isFiltered && !isExcused(test),
   )
   return [
-    ...stale.map(title => `${path}: "${title}" is listed as an expected difference, but does not fail`),
-    ...failed
-      .filter(test => !titles.includes(test.fullName))
-      .map(test => `${path}: "${test.fullName}": ${oneLine(test.failureMessages[0])}`),
+    ...failed.map(test => `${path}: "${test.fullName}": ${oneLine(test.failureMessages[0])}`),
     ...skipped.map(test => `${path}: "${test.fullName}" was ${test.status}`),
   ]
 }

@@ -4,7 +4,6 @@ import { execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import { expect, test } from 'vitest'
-import { RELEASES } from '../../scripts/releases.mjs'
 import { findFiles, readText, root } from './repository.ts'
 
 const withoutCode = (text: string) => text.replaceAll(/^```[\s\S]*?^```/gm, '')
@@ -48,10 +47,10 @@ test('docs - each link leads to a file, and to a heading of that file', () => {
 const PRINTED_LINK = /(?:['"]([\w ]+)['"] in )?(docs\/[\w/-]+\.md)(?:#([\w-]+))?/g
 const SOURCE_COMMENT = /^\s*(\/\/|\/?\*)/
 
-/** Returns the links in the messages, help texts, alerts and deployment files of a commit, or of the working tree. */
-function printedLinks(...commit: string[]): readonly { page: string; anchor: string | undefined }[] {
+/** Returns the links in the messages, help texts, alerts and deployment files. */
+function printedLinks(): readonly { page: string; anchor: string | undefined }[] {
   const places = ['packages/*/src/*', 'packages/*/bin/*', 'bin', 'deploy', ':!*.md', ':!*.test.ts']
-  return execFileSync('git', ['grep', '-hIE', 'docs/|guide to', ...commit, '--', ...places], {
+  return execFileSync('git', ['grep', '-hIE', 'docs/|guide to', '--', ...places], {
     cwd: root,
     encoding: 'utf8',
   })
@@ -65,7 +64,8 @@ function printedLinks(...commit: string[]): readonly { page: string; anchor: str
     }))
 }
 
-function expectToExist(links: ReturnType<typeof printedLinks>): void {
+test('docs - each link that this build prints leads to its page and heading', () => {
+  const links = printedLinks()
   expect(links).toContainEqual({ page: 'docs/guides/alerts.md', anchor: 'conclavenoquorum' })
   expect(links).toContainEqual({ page: 'docs/guides/without-a-hub/ensemble.md', anchor: 'empty-servers' })
   const broken = links.filter(
@@ -73,12 +73,4 @@ function expectToExist(links: ReturnType<typeof printedLinks>): void {
       !existsSync(join(root, page)) || (anchor !== undefined && !anchorsOf(page).has(anchor)),
   )
   expect(broken).toEqual([])
-}
-
-test('docs - each link that this build prints leads to its page and heading', () => {
-  expectToExist(printedLinks())
-})
-
-test('docs - each link that a release prints still leads to its page and heading', { tags: ['ci'] }, () => {
-  expectToExist(Object.values(RELEASES).flatMap(commit => printedLinks(commit)))
 })

@@ -16,7 +16,7 @@ function suite(bodies: Record<string, string>) {
     test('${name}', async context => { fs.appendFileSync('${log}', '${name} '); ${body} })`
   const files = Object.entries(bodies).map(([name, body]) => [`test/${name}.test.js`, textOf(name, body)])
   write(Object.fromEntries(files))
-  const settings = { folder, paths: files.map(([path]) => path), env: { CONCLAVE_PREVIOUS_TESTS: folder } }
+  const settings = { folder, paths: files.map(([path]) => path) }
   const script = `import { runVitest } from './scripts/test/run-vitest.mjs'
     import { codeOf, passesOf } from './scripts/test/passes.mjs'
     const settings = ${JSON.stringify(settings)}

@@ -2,6 +2,7 @@
 
 import { expect, test } from 'vitest'
 import { CONCLAVE_VERSION } from '../../packages/cluster/dist/base/members/version.js'
+import { RELEASES } from '../../scripts/releases.mjs'
 import { findFiles, packages, readText } from './repository.ts'
 
 const UPGRADING = 'docs/guides/upgrading.md'
@@ -18,7 +19,7 @@ test('versions - the changelog and the upgrade guide name this version', () => {
 })
 
 test('versions - only the table in the upgrade guide names the commit of a release', () => {
-  const commits = findFiles('test/releases', 'exports.d.ts').map(path => path.split('/')[2]!)
+  const commits = Object.values<string>(RELEASES).map(commit => commit.slice(0, 7))
   const places = findFiles('.', '.md').flatMap(document =>
     [...readText(document).matchAll(new RegExp(commits.join('|'), 'g'))].map(
       ([commit]) => `${document}: ${commit}`,

@@ -4,7 +4,7 @@ import { temporaryFolder, type TestProcess } from '@conclave/testing'
 import { EmbeddedEngine, ZooKeeper } from 'conclave'
 import { EmbeddedServer } from 'conclave/server'
 import { describe, expect, test } from 'vitest'
-import { builtRelease } from '../../scripts/releases.mjs'
+import { builtRelease, PREVIOUS_RELEASE } from '../../scripts/releases.mjs'
 import { root } from '../architecture/repository.ts'
 import { Containers } from './support/containers.ts'
 
@@ -39,6 +39,13 @@ const application = (clone = root): string[] => [
   process.on('SIGUSR2', write)
   await write()`,
 ]
+/** Writes a lock file of 0.4.0, which names no container and has no kernel lock, and keeps running. */
+const CLAIM_AS_040 = `import { writeFileSync } from 'node:fs'
+  import { ownIdentity } from '${join(root, 'packages/core/dist/index.js')}'
+  const id = crypto.randomUUID()
+  writeFileSync('data/conclave-server.lock.' + id, JSON.stringify({ ...ownIdentity(), id }))
+  console.log('claimed')
+  setInterval(() => {}, 1e6)`
 const counts = (started: TestProcess, znodes: number) =>
   started.line(line => line === `znodes ${znodes}` || undefined)
 
@@ -93,12 +100,14 @@ describe('one owner in containers', { tags: ['root'] }, () => {
     expect(owner.isRunning).toBe(true)
   })
 
-  test.each(['this release', '0.4.0'])(
+  test.each(['this release', 'the previous release'])(
     'embedded - a container shares the server of %s, and takes over',
-    { tags: ['release-0-4-0'] },
+    { tags: ['previous-release'] },
     async release => {
       await using containers = new Containers()
-      const first = containers.start(application(release === '0.4.0' ? await builtRelease('701fe708') : root))
+      const first = containers.start(
+        application(release === 'this release' ? root : await builtRelease(PREVIOUS_RELEASE)),
+      )
       await counts(first, 1)
       const second = containers.start(application())
       await counts(second, 2)
@@ -116,41 +125,33 @@ describe('one owner in containers', { tags: ['root'] }, () => {
     await counts(containers.start(application()), 1)
   })
 
-  test('0.4.0 first - its server keeps the folder', { tags: ['release-0-4-0'] }, async () => {
+  test('lock file of 0.4.0 - keeps the folder while its process runs', async () => {
     await using containers = new Containers()
-    await portOf(containers.start(server(await builtRelease('701fe708'))))
+    await containers.start(['--input-type=module', '-e', CLAIM_AS_040]).line(line => line)
     expect(await containers.run(server())).toMatch(UNPROVEN)
     await expect(EmbeddedServer.start({ dataDir: containers.volume, port: 0 })).rejects.toThrow(
       'stop it there',
     )
   })
 
-  test(
-    '0.4.0 second - it removes the lock, so the owner stops, and every acknowledged write stays',
-    { tags: ['release-0-4-0'] },
-    async () => {
-      await using containers = new Containers()
-      const first = containers.start(server(), { sharesNetwork: true })
-      await using zk = await ZooKeeper.connect(`127.0.0.1:${await portOf(first)}`)
-      await zk.create('/first')
-      containers.signal(first, 'SIGSTOP')
-      const late = zk.create('/late').then(
-        () => 'acknowledged',
-        () => 'failed',
-      )
-      const old = containers.start(server(await builtRelease('701fe708')), { sharesNetwork: true })
-      {
-        await using other = await ZooKeeper.connect(`127.0.0.1:${await portOf(old)}`)
-        containers.signal(first, 'SIGCONT')
-        expect([(await first.ended).code, await late]).toEqual([3, 'failed'])
-        await other.create('/second')
-      }
-      await zk.detach()
-      containers.signal(old, 'SIGTERM')
-      await old.ended
-      await counts(containers.start(application()), 3)
-    },
-  )
+  test('removed lock file - stops the owner, and every acknowledged write stays', async () => {
+    await using containers = new Containers()
+    const first = containers.start(server(), { sharesNetwork: true })
+    await using zk = await ZooKeeper.connect(`127.0.0.1:${await portOf(first)}`)
+    await zk.create('/first')
+    containers.signal(first, 'SIGSTOP')
+    const late = zk.create('/late').then(
+      () => 'acknowledged',
+      () => 'failed',
+    )
+    rmSync(lockIn(containers.volume))
+    containers.signal(first, 'SIGCONT')
+    expect([(await first.ended).code, await late]).toEqual([3, 'failed'])
+    await zk.detach()
+    await using successor = await EmbeddedServer.start({ dataDir: containers.volume, port: 0 })
+    await using next = await ZooKeeper.connect(successor.connectString)
+    expect(await next.exists('/first')).not.toBeNull()
+  })
 
   test(
     'ensemble - another container neither starts nor kills its servers',

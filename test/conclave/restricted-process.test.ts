@@ -2,7 +2,7 @@
 
 import { mkdirSync, symlinkSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
-import { outputOf, printed, Stage } from '../releases/stage.ts'
+import { outputOf, printed, Stage } from '../support/stage.ts'
 import { program } from '../support/programs.ts'
 
 /** In the script, `$0` is Node.js and `$1` is the command line. Resolves to the exit code and the last line. */

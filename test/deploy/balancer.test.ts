@@ -6,7 +6,7 @@ import { eventually } from '@conclave/testing'
 import { expect, onTestFailed, test } from 'vitest'
 import { readText } from '../architecture/repository.ts'
 import { addressOf, CONCLAVE, Hosts } from '../cluster/support/hosts.ts'
-import { printed, Stage } from '../releases/stage.ts'
+import { printed, Stage } from '../support/stage.ts'
 import { program } from '../support/programs.ts'
 import { blockOf, shell } from './support/guides.ts'
 

@@ -1,12 +1,12 @@
 // @module-tag systemd
 // @module-tag root
-// @module-tag release-0-9-0
+// @module-tag previous-release
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { eventually } from '@conclave/testing'
 import { expect, test } from 'vitest'
-import { builtRelease, RELEASES } from '../../scripts/releases.mjs'
+import { builtRelease, PREVIOUS_RELEASE } from '../../scripts/releases.mjs'
 import { root } from '../architecture/repository.ts'
 import { Project } from '../install/project.ts'
 import { SystemdMachine } from './support/systemd-machine.ts'
@@ -37,9 +37,9 @@ const restartsOf = async (machine: SystemdMachine, ...units: string[]): Promise<
     .match(/\d+/g)!
     .map(Number)
 
-test('systemd - frozen processes restart under the units of 0.9.0, and 0.9.0 runs under these units', async () => {
+test("systemd - frozen processes restart under the previous release's units, and that release runs under these units", async () => {
   await using project = new Project()
-  const previous = await builtRelease(RELEASES['0.9.0'])
+  const previous = await builtRelease(PREVIOUS_RELEASE)
   const pack = [
     process.execPath,
     join(previous, 'scripts/pack.mjs'),

@@ -7,7 +7,7 @@
 import { cpSync } from 'node:fs'
 import { eventually } from '@conclave/testing'
 import { expect, test } from 'vitest'
-import { builtRelease, RELEASES } from '../../scripts/releases.mjs'
+import { builtRelease, PREVIOUS_RELEASE } from '../../scripts/releases.mjs'
 import { blockOf, shell } from './support/guides.ts'
 import { NPM } from './support/machine.ts'
 import { MACHINES, Site } from './support/site.ts'
@@ -180,14 +180,14 @@ await cluster.close()
 `
 
 test(
-  'hub install - a 0.8.0 hub grows to three, after a refusal and a failed attempt',
-  { ...OPTIONS, tags: ['release-0-8-0'] },
+  'hub install - a hub of the previous release grows to three, after a refusal and a failed attempt',
+  { ...OPTIONS, tags: ['previous-release'] },
   () =>
     withSite(async site => {
       const [one, two, three] = site.machines
       const packed = site.project.beside('old')
       await shell(`node scripts/pack.mjs --no-parts '${packed}'`, {
-        cwd: await builtRelease(RELEASES['0.8.0']),
+        cwd: await builtRelease(PREVIOUS_RELEASE),
         env: NPM,
       })
       cpSync(packed, one.pathOf('/root/old'), { recursive: true })

@@ -2,12 +2,7 @@ import { copyFileSync, cpSync, mkdirSync, readdirSync, writeFileSync } from 'nod
 import { join } from 'node:path'
 import { eventually, TemporaryFolder } from '@conclave/testing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import {
-  builtRelease,
-  PREVIOUS_RELEASE,
-  PREVIOUS_VERSION as OLD,
-  releaseTag,
-} from '../../scripts/releases.mjs'
+import { builtRelease, PREVIOUS_RELEASE, PREVIOUS_VERSION as OLD } from '../../scripts/releases.mjs'
 import { readText, root } from '../architecture/repository.ts'
 import { blockOf, shell } from './support/guides.ts'
 import { HubSite, printed, type Variables } from './support/hub-site.ts'
@@ -129,7 +124,7 @@ interface Week {
   readonly secrets: Variables
 }
 
-describe("the operator's week", { tags: [releaseTag(OLD)] }, () => {
+describe("the operator's week", { tags: ['previous-release'] }, () => {
   const tarballs = new TemporaryFolder()
   let oldClone: string
   beforeAll(async () => {

@@ -4,9 +4,7 @@ import { ApacheEnsemble, eventually, temporaryFolder } from '@conclave/testing'
 import { connectCluster, type ClusterClient } from 'conclave'
 import { testCluster } from 'conclave/testing'
 import { expect, onTestFinished, test } from 'vitest'
-import { startHubProcess } from '../../bench/support/hub-process.ts'
 import { QUICK_JAVA, ThreeHubs } from '../../bench/support/three-hubs.ts'
-import { builtRelease, RELEASES, releaseTag } from '../../scripts/releases.mjs'
 import { conclave } from './support/command.ts'
 import { hubScene } from './support/scene.ts'
 
@@ -76,11 +74,6 @@ test(
     })
   },
 )
-
-test('shards - work through a 0.7.0 hub', { tags: ['ci', releaseTag('0.7.0')] }, async () => {
-  await using hub = await startHubProcess([], await builtRelease(RELEASES['0.7.0']))
-  await expectShards(hub.connectString, 1_024)
-})
 
 test('shards - work through three hubs', JAVA, async () => {
   await using hubs = new ThreeHubs()

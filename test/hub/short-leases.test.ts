@@ -5,7 +5,7 @@ import { eventually, TestProcess } from '@conclave/testing'
 import { connectCluster, Lock, ZooKeeper } from 'conclave'
 import { expect, onTestFailed, onTestFinished, test } from 'vitest'
 import { QUICK_JAVA, ThreeHubs } from '../../bench/support/three-hubs.ts'
-import { builtRelease, RELEASES } from '../../scripts/releases.mjs'
+import { builtRelease, PREVIOUS_RELEASE } from '../../scripts/releases.mjs'
 import { conclave } from './support/command.ts'
 
 const HOLDER = fileURLToPath(new URL('./support/short-holder.mjs', import.meta.url))
@@ -15,14 +15,14 @@ const PATIENCE = { timeoutMs: 120_000, everyMs: 200 }
 const OPTIONS = { shortLease: true, sessionTimeoutMs: 60_000 }
 
 test(
-  'short leases - hubs end the session of a frozen holder, up to the bound, and beside a 0.9.0 hub',
-  { tags: ['apache-zookeeper', 'release-0-9-0'], timeout: 600_000 },
+  'short leases - hubs end the session of a frozen holder, up to the bound, and beside a hub of the previous release',
+  { tags: ['apache-zookeeper', 'previous-release'], timeout: 600_000 },
   async () => {
     await using hubs = new ThreeHubs()
     Object.assign(hubs.env, QUICK_JAVA)
     onTestFailed(() => void process.stderr.write(hubs.logs))
     const serving = hubs.serve([0, 1])
-    hubs.program = join(await builtRelease(RELEASES['0.9.0']), 'packages/conclave/bin/conclave.js')
+    hubs.program = join(await builtRelease(PREVIOUS_RELEASE), 'packages/conclave/bin/conclave.js')
     await Promise.all([serving, hubs.serve([2])])
     await using waiter = await connectCluster({ connect: hubs.url, ...OPTIONS })
     await using old = await ZooKeeper.connect(hubs.urlOf(2))
@@ -74,11 +74,8 @@ test(
       expect(code, stderr).toBe(0)
       return stdout + stderr
     }
-    const backups = [0, 2].map(hub => hubs.pathOf(`${hub}.backup`))
-    await operate(0, 'backup', backups[0]!)
-    await operate(2, 'backup', backups[1]!)
-    expect(backups.map(file => readFileSync(file).includes(FOLDER))).toEqual([false, true])
-    expect(await operate(0, 'restore', '--dry-run', backups[1]!)).not.toContain(FOLDER)
+    await operate(0, 'backup', hubs.pathOf('backup'))
+    expect(readFileSync(hubs.pathOf('backup')).includes(FOLDER)).toBe(false)
     expect(await operate(0, 'zk', 'export', '/')).not.toContain(FOLDER)
   },
 )

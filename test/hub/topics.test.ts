@@ -8,7 +8,6 @@ import { testCluster } from 'conclave/testing'
 import { expect, onTestFinished, test } from 'vitest'
 import { startHubProcess } from '../../bench/support/hub-process.ts'
 import { QUICK_JAVA, ThreeHubs } from '../../bench/support/three-hubs.ts'
-import { builtRelease, RELEASES, releaseTag } from '../../scripts/releases.mjs'
 import { root } from '../architecture/repository.ts'
 import { conclave, start } from './support/command.ts'
 import { hubScene } from './support/scene.ts'
@@ -53,22 +52,6 @@ test('topics - work in a test cluster', CI, async () => {
   await using testing = await testCluster()
   await expectBroadcast(testing.connect, testing.nodes[1].cluster)
 })
-
-test(
-  'topics - work through a 0.8.0 hub, whose backups contain them',
-  { tags: ['ci', releaseTag('0.8.0')] },
-  async () => {
-    await using hub = await startHubProcess([], await builtRelease(RELEASES['0.8.0']))
-    await expectBroadcast(hub.connectString)
-    await using cluster = await connectCluster({ connect: hub.connectString })
-    const sees = await follow(cluster)
-    await hub.backUp()
-    await hub.restore()
-    await sees(['reset'])
-    await cluster.topic('news').publish({ id: 1 })
-    await sees(['reset', 1])
-  },
-)
 
 test('topics - work through three hubs', JAVA, async () => {
   await using hubs = new ThreeHubs()

@@ -1,15 +1,12 @@
 import { join } from 'node:path'
-import { fileURLToPath, pathToFileURL } from 'node:url'
+import { fileURLToPath } from 'node:url'
 import { eventually, inMemoryServer, temporaryFolder, TestProcess } from '@conclave/testing'
 import { connectCluster } from 'conclave'
+import { libraryOf, TODAY } from '../support/stage.ts'
 
 const TASKS = fileURLToPath(new URL('./rolling-tasks.mjs', import.meta.url))
-export const TODAY = fileURLToPath(new URL('../..', import.meta.url))
 
-export const libraryOf = checkout =>
-  import(pathToFileURL(join(checkout, 'packages/conclave/dist/index.js')).href)
-
-/** A server for processes of any release. `cluster` is a connection of today. */
+/** A server for processes of this build and of the previous release. `cluster` is a connection of today. */
 export async function mixedCluster() {
   const server = await inMemoryServer()
   const folder = temporaryFolder()

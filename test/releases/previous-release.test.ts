@@ -6,14 +6,15 @@ import { fileURLToPath } from 'node:url'
 import { findDamage } from '@conclave/cluster'
 import { eventually, freePort, temporaryFolder, TestProcess } from '@conclave/testing'
 import { expect, onTestFailed, test } from 'vitest'
-import { builtRelease, PREVIOUS_RELEASE, PREVIOUS_VERSION, releaseTag } from '../../scripts/releases.mjs'
+import { builtRelease, PREVIOUS_RELEASE, PREVIOUS_VERSION } from '../../scripts/releases.mjs'
 import { conclave, disposable } from '../hub/support/command.ts'
+import { libraryOf, TODAY } from '../support/stage.ts'
 import { HUB_KEY, SETUP_ACCESS, urlOf } from './data/hub-access.mjs'
-import { libraryOf, mixedCluster, TODAY } from './mixed-cluster.ts'
+import { mixedCluster } from './mixed-cluster.ts'
 
 const WORKER = fileURLToPath(new URL('./hub-worker.mjs', import.meta.url))
 const LARGE = 'x'.repeat(600_000)
-const tags = [releaseTag(PREVIOUS_VERSION)]
+const tags = ['previous-release']
 
 function start(args: string[], env: Record<string, string>) {
   const child = disposable(new TestProcess(process.execPath, args, { env }))

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { eventually, FaultProxy, freePort, type TestProcess } from '@conclave/testing'
 import { expect, test } from 'vitest'
-import { outputOf, printed } from '../../releases/stage.ts'
+import { outputOf, printed } from '../../support/stage.ts'
 import { OfflineScene, pidsOf } from './offline-scene.ts'
 import { isRunning } from './scene.ts'
 

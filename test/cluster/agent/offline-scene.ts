@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { eventually, freePort, type TestProcess } from '@conclave/testing'
 import { expect, onTestFailed } from 'vitest'
-import { outputOf, printed, Stage } from '../../releases/stage.ts'
+import { outputOf, printed, Stage } from '../../support/stage.ts'
 
 const GUIDE = readFileSync(new URL('../../../docs/guides/process-supervision.md', import.meta.url), 'utf8')
 export const GUIDE_APP = /```js\n(\/\/ app\.js[^]*?)```/.exec(GUIDE)![1]!

@@ -1,9 +1,7 @@
 import { hostname } from 'node:os'
-import { join } from 'node:path'
 import { eventually, freePort } from '@conclave/testing'
 import { Agent } from 'conclave/cluster'
 import { expect, test } from 'vitest'
-import { builtRelease } from '../../../scripts/releases.mjs'
 import { launchBrowser } from '../../gateway/open-dashboard.ts'
 import { ask, isRunning, useScenes, web } from './scene.ts'
 
@@ -185,24 +183,6 @@ test('fleet - scales, drains and replaces a lost agent without any node', async 
   await cluster.undrain(hostname())
   await untilUp(4)
 })
-
-test(
-  'fleet - shares the target with an agent of 0.4.0, which a restart names at once',
-  { tags: ['release-0-4-0'] },
-  async () => {
-    const program = join(await builtRelease('701fe708'), 'packages/conclave/bin/conclave.js')
-    const { agent: start, conclave, cluster } = await open()
-    conclave('up -n 1 --slots 1', { program })
-    const agent = await start(['node', '-e', web('')])
-    await cluster.scale(4)
-    await eventually(async () =>
-      expect((await cluster.status()).agents.map(({ nodes }) => nodes.length)).toEqual([2, 2]),
-    )
-    await expect(cluster.restart()).rejects.toThrow('older than 0.5.0')
-    await cluster.restart({ host: agent.id, trialMs: 0 })
-    expect((await conclave('status', { program }).ended).code).toBe(0)
-  },
-)
 
 test('dashboard - shows, kills and drains copies', { tags: ['browser'] }, async () => {
   const { conclave, untilUp } = await open({ 'app.cjs': web('') })

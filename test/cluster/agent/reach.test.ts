@@ -5,7 +5,7 @@
 import { eventually } from '@conclave/testing'
 import { expect, test } from 'vitest'
 import type { SteadyLoad } from '../../../bench/service/steady-load.ts'
-import { builtRelease, RELEASES } from '../../../scripts/releases.mjs'
+import { builtRelease, PREVIOUS_RELEASE } from '../../../scripts/releases.mjs'
 import { addressOf } from '../support/hosts.ts'
 import { MACHINES, PATIENCE, ReachSite, replicaIn } from './reach-site.ts'
 
@@ -105,23 +105,26 @@ test('reach - a machine that is cut off from the leader fails its check, and rec
   for (const check of checks.slice(1)) expect(await check.stop()).toEqual([])
 })
 
-test('reach - works with a hub, an agent and a replica of 0.9.0', { tags: ['release-0-9-0'] }, async () => {
-  const previous = await builtRelease(RELEASES['0.9.0'])
-  await using site = new ReachSite()
-  await site.startHub(previous)
-  await site.startAgent(0)
-  await site.startAgent(1, { agent: previous })
-  await site.startAgent(2)
-  // This replica writes no record, but it can be a successor.
-  await site.startAgent(3, { replica: previous })
-  await eventually(
-    async () => expect(machinesIn(await site.ask(0, '/owners'))).toEqual([0, 1, 2, 3]),
-    PATIENCE,
-  )
-  const loads = [site.load(1, '/search'), site.load(3, '/search'), site.load(3, '/owners')]
+test(
+  'reach - works with a hub, an agent and a replica of the previous release',
+  { tags: ['previous-release'] },
+  async () => {
+    const previous = await builtRelease(PREVIOUS_RELEASE)
+    await using site = new ReachSite()
+    await site.startHub(previous)
+    await site.startAgent(0)
+    await site.startAgent(1, { agent: previous })
+    await site.startAgent(2)
+    await site.startAgent(3, { replica: previous })
+    await eventually(
+      async () => expect(machinesIn(await site.ask(0, '/owners'))).toEqual([0, 1, 2, 3]),
+      PATIENCE,
+    )
+    const loads = [site.load(1, '/search'), site.load(3, '/search'), site.load(3, '/owners')]
 
-  const { machine, port } = replicaIn(await site.ask(0, '/search'))
-  await site.drop(machine, `tcp dport ${port}`)
-  await untilServing('a blocked port beside 0.9.0: the last call failed', loads)
-  expect(machinesIn(await site.ask(3, '/owners'))).toEqual([1, 2, 3])
-})
+    const { machine, port } = replicaIn(await site.ask(0, '/search'))
+    await site.drop(machine, `tcp dport ${port}`)
+    await untilServing('a blocked port beside the previous release: the last call failed', loads)
+    expect(machinesIn(await site.ask(3, '/owners'))).toEqual([1, 2, 3])
+  },
+)

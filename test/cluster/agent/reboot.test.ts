@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { printed } from '../../releases/stage.ts'
+import { printed } from '../../support/stage.ts'
 import { useScenes } from './scene.ts'
 
 const open = useScenes()

@@ -1,11 +1,9 @@
 // @module-tag ci
 
 import { renameSync, symlinkSync } from 'node:fs'
-import { join } from 'node:path'
 import { readShardSummaries } from '@conclave/discovery'
 import { eventually } from '@conclave/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { builtRelease, RELEASES, releaseTag } from '../../../scripts/releases.mjs'
 import { useScenes } from './scene.ts'
 
 const open = useScenes()
@@ -205,16 +203,3 @@ test('shards - loads that make progress may take longer than the start timeout',
   expect(await restart('slow')).toMatchObject({ code: 0 })
   expect([await owners(), lines('loads').length]).toEqual([[expect.not.toBeOneOf([firstPid])], 64])
 })
-
-test(
-  'shards - under a 0.8.0 agent, whose deadline is fixed, a restart passes all at once',
-  { ...LONG, tags: [releaseTag('0.8.0')] },
-  async () => {
-    const program = join(await builtRelease(RELEASES['0.8.0']), 'packages/conclave/bin/conclave.js')
-    const { restart, cluster, name, lines } = await startPooled(0, '--start-timeout 20s', { program })
-    const writes = async () => (await cluster.zk.exists(`/service-shards/${name}`))!.version
-    const before = await writes()
-    expect(await restart('fast')).toMatchObject({ code: 0 })
-    expect([(await writes()) - before, lines('loads').length]).toEqual([1, 64])
-  },
-)

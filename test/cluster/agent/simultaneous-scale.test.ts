@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { outputOf, Stage } from '../../releases/stage.ts'
+import { outputOf, Stage } from '../../support/stage.ts'
 
 test.each(['server', 'hub'] as const)('scale - simultaneous changes all count, with a %s', async servers => {
   await using stage = new Stage()

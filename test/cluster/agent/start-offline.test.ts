@@ -2,7 +2,7 @@ import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'nod
 import { hostname } from 'node:os'
 import { eventually, freePort } from '@conclave/testing'
 import { expect, test } from 'vitest'
-import { outputOf, printed } from '../../releases/stage.ts'
+import { outputOf, printed } from '../../support/stage.ts'
 import { GUIDE_APP, GUIDE_COMMAND, OfflineScene, pidsOf, PLAIN_APP, serves } from './offline-scene.ts'
 import { isRunning } from './scene.ts'
 

@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest'
-import { builtRelease, RELEASES } from '../../../scripts/releases.mjs'
-import { printed, Stage } from '../../releases/stage.ts'
+import { printed, Stage } from '../../support/stage.ts'
 
 async function said(stage: Stage, line: string): Promise<string> {
   const command = stage.conclave(line)
@@ -17,38 +16,21 @@ async function stopWeb(stage: Stage): Promise<void> {
   await up.terminate()
 }
 
-test('stopped program - a downgrade warns if its release would run it again', async () => {
+test('stopped program - a restore warns of it, and stops it only if asked', async () => {
+  await using saved = new Stage()
+  await stopWeb(saved)
+  const [file, warning] = [saved.path('backup'), 'web was stopped at the backup']
+  await said(saved, `backup ${file}`)
+  expect(await said(saved, `restore ${file} --force`)).not.toContain(warning)
+
   await using stage = new Stage()
-  await stopWeb(stage)
-  expect(await said(stage, 'downgrade 0.7.0')).toContain('web is stopped, but 0.7.0 will run it again')
-  expect(await said(stage, 'downgrade 0.8.0')).not.toContain('web')
+  expect((await stage.hub(`--restore ${file}`)).stderr).toMatch(/were stopped at the backup.*web/)
+  const cluster = await stage.connect()
+  await cluster.scale(1, { name: 'web' })
+  const isStopped = async (): Promise<boolean> => (await cluster.status()).programs[0].isStopped === true
+  expect(await said(stage, `restore ${file} --dry-run`)).toContain(warning)
+  expect(await said(stage, `restore ${file} --force`)).toContain(warning)
+  expect(await isStopped()).toBe(false)
+  expect(await said(stage, `restore ${file} --force --keep-stopped`)).not.toContain(warning)
+  expect(await isStopped()).toBe(true)
 })
-
-test(
-  'stopped program - a restore warns of it, and stops it only if asked',
-  { tags: ['release-0-8-0'] },
-  async () => {
-    await using saved = new Stage()
-    await stopWeb(saved)
-    const [file, warning] = [saved.path('backup'), 'web was stopped at the backup']
-    await said(saved, `backup ${file}`)
-    expect(await said(saved, `restore ${file} --force`)).not.toContain(warning)
-
-    await using stage = new Stage()
-    expect((await stage.hub(`--restore ${file}`)).stderr).toMatch(/were stopped at the backup.*web/)
-    const cluster = await stage.connect()
-    await cluster.scale(1, { name: 'web' })
-    const isStopped = async (): Promise<boolean> => (await cluster.status()).programs[0].isStopped === true
-    expect(await said(stage, `restore ${file} --dry-run`)).toContain(warning)
-    expect(await said(stage, `restore ${file} --force`)).toContain(warning)
-    expect(await isStopped()).toBe(false)
-    expect(await said(stage, `restore ${file} --force --keep-stopped`)).not.toContain(warning)
-    expect(await isStopped()).toBe(true)
-
-    await using old = new Stage(await builtRelease(RELEASES['0.8.0']))
-    await old.hub(`--restore ${file}`)
-    expect(
-      await said(stage, `restore ${file} --force --keep-stopped --connect ${old.connectString}`),
-    ).toContain(warning)
-  },
-)

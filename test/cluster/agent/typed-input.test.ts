@@ -4,7 +4,7 @@ import { availableParallelism } from 'node:os'
 import { eventually, freePort } from '@conclave/testing'
 import { Agent } from 'conclave'
 import { expect, test } from 'vitest'
-import { printed, Stage } from '../../releases/stage.ts'
+import { printed, Stage } from '../../support/stage.ts'
 
 const WEB =
   "require('http').createServer((_,response)=>response.end('hello')).listen(process.env.PORT,'127.0.0.1')"

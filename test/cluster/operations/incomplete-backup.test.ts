@@ -1,21 +1,16 @@
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
-import { join } from 'node:path'
 import { checkBackup, findDamage, repairCluster } from '@conclave/cluster'
 import { eventually } from '@conclave/testing'
 import { expect, test } from 'vitest'
-import { builtRelease } from '../../../scripts/releases.mjs'
 import { addBacklog, addOutcomes, filesOf, NODE } from '../support/shelved-scene.ts'
 import { all, TaskCluster } from '../support/task-cluster.ts'
-import { runConclave, runProcess } from '../../support/conclave.ts'
+import { runConclave } from '../../support/conclave.ts'
 
 const ROOT = '/conclave/default'
 const INCOMPLETE = { code: 'BACKUP_INCOMPLETE' }
 
-async function run({ connect }: TaskCluster, args: string[], oldProgram?: string) {
-  const words = [...args, '--connect', connect]
-  const { code, stdout, stderr } = await (oldProgram === undefined
-    ? runConclave(words)
-    : runProcess([process.execPath, oldProgram, ...words]))
+async function run({ connect }: TaskCluster, args: string[]) {
+  const { code, stdout, stderr } = await runConclave([...args, '--connect', connect])
   return { code, text: stdout + stderr }
 }
 
@@ -26,52 +21,39 @@ async function startWithStore(): Promise<TaskCluster> {
   return scene
 }
 
-test(
-  'backup - fails without the objects, keeps the good file, and saves the rest only on request',
-  { tags: ['release-0-4-0'] },
-  async () => {
-    await using scene = await startWithStore()
-    const [nightly, rest, old] = ['nightly', 'rest', 'old'].map(name => scene.path(name))
-    await addBacklog(scene.cluster)
-    for (let at = 0; at < 20; at++) await scene.cluster.queue('q').add('echo', at)
-    expect(await run(scene, ['backup', nightly])).toEqual({
-      code: 0,
-      text: expect.stringMatching(/^Saved .*\n$/),
-    })
-    await scene.nodes[0]!.close()
-    const good = readFileSync(nightly)
-    for (const folder of ['pages', 'values'])
-      for (const path of await filesOf(scene.cluster, folder)) rmSync(path)
-    const damage = await findDamage(scene.cluster.zk, 'default')
-    const tasks = damage.reduce((sum, { lost }) => sum + Number.parseInt(lost), 0)
-    const lacks = `${damage.length} objects of the store and 1 large value, with at least ${tasks} tasks`
-    const text = expect.stringContaining(lacks)
+test('backup - fails without the objects, keeps the good file, and saves the rest only on request', async () => {
+  await using scene = await startWithStore()
+  const [nightly, rest] = ['nightly', 'rest'].map(name => scene.path(name))
+  await addBacklog(scene.cluster)
+  for (let at = 0; at < 20; at++) await scene.cluster.queue('q').add('echo', at)
+  expect(await run(scene, ['backup', nightly])).toEqual({
+    code: 0,
+    text: expect.stringMatching(/^Saved .*\n$/),
+  })
+  await scene.nodes[0]!.close()
+  const good = readFileSync(nightly)
+  for (const folder of ['pages', 'values'])
+    for (const path of await filesOf(scene.cluster, folder)) rmSync(path)
+  const damage = await findDamage(scene.cluster.zk, 'default')
+  const tasks = damage.reduce((sum, { lost }) => sum + Number.parseInt(lost), 0)
+  const lacks = `${damage.length} objects of the store and 1 large value, with at least ${tasks} tasks`
+  const text = expect.stringContaining(lacks)
 
-    expect(await run(scene, ['backup', nightly])).toEqual({ code: 1, text })
-    await expect(scene.cluster.backup(nightly, { allowMissingValues: true })).rejects.toMatchObject(
-      INCOMPLETE,
-    )
-    await expect(scene.cluster.backup(nightly, { allowIncomplete: true })).rejects.toThrow(
-      'is a whole backup',
-    )
-    expect(readFileSync(nightly).equals(good)).toBe(true)
-    expect(readdirSync(scene.path('')).filter(name => name.includes('unfinished'))).toEqual([])
+  expect(await run(scene, ['backup', nightly])).toEqual({ code: 1, text })
+  await expect(scene.cluster.backup(nightly, { allowMissingValues: true })).rejects.toMatchObject(INCOMPLETE)
+  await expect(scene.cluster.backup(nightly, { allowIncomplete: true })).rejects.toThrow('is a whole backup')
+  expect(readFileSync(nightly).equals(good)).toBe(true)
+  expect(readdirSync(scene.path('')).filter(name => name.includes('unfinished'))).toEqual([])
 
-    expect(await run(scene, ['backup', rest, '--allow-incomplete'])).toEqual({ code: 0, text })
-    await run(
-      scene,
-      ['backup', old],
-      join(await builtRelease('701fe708'), 'packages/conclave/bin/conclave.js'),
-    )
-    const verdict = { code: 1, text: expect.stringContaining(`is incomplete: it lacks ${lacks}`) }
-    for (const file of [rest, old]) expect(await run(scene, ['restore', file, '--check'])).toEqual(verdict)
+  expect(await run(scene, ['backup', rest, '--allow-incomplete'])).toEqual({ code: 0, text })
+  const verdict = { code: 1, text: expect.stringContaining(`is incomplete: it lacks ${lacks}`) }
+  expect(await run(scene, ['restore', rest, '--check'])).toEqual(verdict)
 
-    renameSync(scene.path('store'), scene.path('unmounted'))
-    expect(await scene.cluster.backup(rest, { allowIncomplete: true })).toMatchObject({ lacks })
-    renameSync(scene.path('unmounted'), scene.path('store'))
-    expect(await run(scene, ['restore', rest, '--force'])).toEqual({ code: 0, text })
-  },
-)
+  renameSync(scene.path('store'), scene.path('unmounted'))
+  expect(await scene.cluster.backup(rest, { allowIncomplete: true })).toMatchObject({ lacks })
+  renameSync(scene.path('unmounted'), scene.path('store'))
+  expect(await run(scene, ['restore', rest, '--force'])).toEqual({ code: 0, text })
+})
 
 test('backup - needs each large value that a record refers to, and no other', async () => {
   await using scene = await startWithStore()

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { eventually, freePort } from '@conclave/testing'
 import { describe, expect, test } from 'vitest'
 import { folderOf } from '../../../scripts/programs.mjs'
-import { printed, Stage, statusOf } from '../../releases/stage.ts'
+import { printed, Stage, statusOf } from '../../support/stage.ts'
 import { program } from '../../support/programs.ts'
 
 const NODES = [

@@ -1,21 +1,12 @@
 import { cpSync, existsSync, lstatSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { repairCluster, type Cluster } from '@conclave/cluster'
 import { nodeDisk } from '@conclave/core'
 import { EmbeddedServer } from '@conclave/server'
-import { ApacheZooKeeper, eventually, freePort, temporaryFolder, TestProcess } from '@conclave/testing'
+import { ApacheZooKeeper, eventually, freePort, temporaryFolder } from '@conclave/testing'
 import { connectCluster, EmbeddedEngine, joinCluster } from 'conclave'
 import { expect, test } from 'vitest'
-import { builtRelease } from '../../../scripts/releases.mjs'
-import {
-  addBacklog,
-  expectBacklog,
-  filesOf,
-  NODE,
-  untilUnused,
-  type Backlog,
-} from '../support/shelved-scene.ts'
+import { addBacklog, expectBacklog, filesOf, NODE, untilUnused } from '../support/shelved-scene.ts'
 import { TaskCluster } from '../support/task-cluster.ts'
 import { runConclave, startConclave } from '../../support/conclave.ts'
 
@@ -185,46 +176,17 @@ test("copies - a repair and a restore on a copy without a leader leave the origi
   expect([retired, copiedFrom, readdirSync(place, { recursive: true })]).toEqual([undefined, [place], before])
 })
 
-test(
-  'copies - a leader of 0.4.0 in between causes none, and unused objects give way on a full disk',
-  { tags: ['release-0-4-0'] },
-  async () => {
-    const release = await builtRelease('701fe708')
-    await using scene = await TaskCluster.start()
-    const { cluster, connect } = scene
-    await cluster.store.set(scene.path('store'))
-    const first = await scene.join(NODE)
-    const backlog = await addBacklog(cluster)
-    await first.close()
-    const args = [
-      'join',
-      '--tasks',
-      fileURLToPath(NODE.tasks as URL),
-      '--connect',
-      connect,
-      '--values-folder',
-      scene.path(''),
-    ]
-    const old = new TestProcess(process.execPath, [
-      join(release, 'packages/conclave/bin/conclave.js'),
-      ...args,
-    ])
-    let later: Backlog
-    try {
-      await Promise.race([
-        expectBacklog(cluster, backlog),
-        old.ended.then(() => expect.unreachable(old.stderr)),
-      ])
-      await eventually(async () => (await filesOf(cluster)).length === 0)
-      later = await addBacklog(cluster)
-    } finally {
-      await old.terminate()
-    }
-    const pages = await filesOf(cluster)
-    await scene.join({ ...NODE, platform: { disk: { ...nodeDisk, freeBytes: async () => 0 } } })
-    await expectBacklog(cluster, later)
-    await eventually(() => !pages.some(page => existsSync(page)), { what: 'free space', timeoutMs: 120_000 })
-    expect(scene.logs).toContainEqual(expect.objectContaining({ limit: 'free space' }))
-    expect(readdirSync(scene.path('store'))).toHaveLength(1)
-  },
-)
+test('copies - unused objects give way on a full disk', async () => {
+  await using scene = await TaskCluster.start()
+  const { cluster } = scene
+  await cluster.store.set(scene.path('store'))
+  const first = await scene.join(NODE)
+  const backlog = await addBacklog(cluster)
+  await first.close()
+  const pages = await filesOf(cluster)
+  await scene.join({ ...NODE, platform: { disk: { ...nodeDisk, freeBytes: async () => 0 } } })
+  await expectBacklog(cluster, backlog)
+  await eventually(() => !pages.some(page => existsSync(page)), { what: 'free space', timeoutMs: 120_000 })
+  expect(scene.logs).toContainEqual(expect.objectContaining({ limit: 'free space' }))
+  expect(readdirSync(scene.path('store'))).toHaveLength(1)
+})

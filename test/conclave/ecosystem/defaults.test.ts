@@ -1,7 +1,7 @@
 import { freePort } from '@conclave/testing'
 import { expect, test } from 'vitest'
 import { ask } from '../../cluster/agent/scene.ts'
-import { printed } from '../../releases/stage.ts'
+import { printed } from '../../support/stage.ts'
 import { fileOf, openHome, WEB } from './support.ts'
 
 const CONNECTED = '.conclave/connected'

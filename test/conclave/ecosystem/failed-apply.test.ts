@@ -4,7 +4,7 @@ import { isStillRunning } from '@conclave/core'
 import { eventually, freePort } from '@conclave/testing'
 import { expect, test } from 'vitest'
 import { FileSession } from '../../../packages/host/dist/daemon/control/file-session.js'
-import { builtRelease, RELEASES } from '../../../scripts/releases.mjs'
+import { builtRelease, PREVIOUS_RELEASE } from '../../../scripts/releases.mjs'
 import { ask } from '../../cluster/agent/scene.ts'
 import { hubScene } from '../../hub/support/scene.ts'
 import { BIN } from '../../support/conclave.ts'
@@ -234,28 +234,36 @@ test('failed apply - another host gets its renamed app back', async () => {
 })
 
 const previousBin = async () =>
-  join(await builtRelease(RELEASES['0.9.0']), 'packages/conclave/bin/conclave.js')
+  join(await builtRelease(PREVIOUS_RELEASE), 'packages/conclave/bin/conclave.js')
 
-test('failed apply - the agent rolls back for a 0.9.0 command', { tags: ['release-0-9-0'] }, async () => {
-  const [port, bin] = [await freePort(), await previousBin()]
-  const { run, edit, programs } = await openShop(stable('web', port), mail())
-  edit(stable('site', port), mail('bad.js'))
-  expect((await run(PRUNE, 'shop', {}, bin)).code).toBe(1)
-  await eventually(async () => expect(await ask(port)).toBe('web'))
-  edit(stable('site', port), mail())
-  expect((await run(PRUNE, 'shop', {}, bin)).code).toBe(0)
-  expect([await ask(port), programs()]).toEqual(['site', ['mail', 'site']])
-})
+test(
+  'failed apply - the agent rolls back for a command of the previous release',
+  { tags: ['previous-release'] },
+  async () => {
+    const [port, bin] = [await freePort(), await previousBin()]
+    const { run, edit, programs } = await openShop(stable('web', port), mail())
+    edit(stable('site', port), mail('bad.js'))
+    expect((await run(PRUNE, 'shop', {}, bin)).code).toBe(1)
+    await eventually(async () => expect(await ask(port)).toBe('web'))
+    edit(stable('site', port), mail())
+    expect((await run(PRUNE, 'shop', {}, bin)).code).toBe(0)
+    expect([await ask(port), programs()]).toEqual(['site', ['mail', 'site']])
+  },
+)
 
-test('failed apply - the command works with a 0.9.0 agent', { tags: ['release-0-9-0'] }, async () => {
-  const port = await freePort()
-  const { ok, run, write } = openHome({ ...SOURCES, [FILE]: fileOf(stable('web', port), mail()) })
-  expect((await run(UP, 'shop', {}, await previousBin())).code).toBe(0)
-  write({ [FILE]: fileOf(stable('web', port), mail('bad.js')) })
-  const failed = await run(PRUNE)
-  expect(failed).toMatchObject(failure(/no database/))
-  expect(failed.stderr).not.toContain('not a function')
-  write({ [FILE]: fileOf(stable('site', port), mail()) })
-  await ok(PRUNE)
-  expect(await ask(port)).toBe('site')
-})
+test(
+  'failed apply - the command works with an agent of the previous release',
+  { tags: ['previous-release'] },
+  async () => {
+    const port = await freePort()
+    const { ok, run, write } = openHome({ ...SOURCES, [FILE]: fileOf(stable('web', port), mail()) })
+    expect((await run(UP, 'shop', {}, await previousBin())).code).toBe(0)
+    write({ [FILE]: fileOf(stable('web', port), mail('bad.js')) })
+    const failed = await run(PRUNE)
+    expect(failed).toMatchObject(failure(/no database/))
+    expect(failed.stderr).not.toContain('not a function')
+    write({ [FILE]: fileOf(stable('site', port), mail()) })
+    await ok(PRUNE)
+    expect(await ask(port)).toBe('site')
+  },
+)

@@ -2,7 +2,7 @@ import { copyFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { root } from '../../architecture/repository.ts'
-import { Stage } from '../../releases/stage.ts'
+import { Stage } from '../../support/stage.ts'
 
 // `test/install/modules.test.ts` runs the same suite with Jest.
 test("service calls - work in Vitest's vmThreads", { tags: ['ci'] }, async () => {

@@ -5,17 +5,15 @@ import { existsSync, mkdirSync, readFileSync, realpathSync, writeFileSync } from
 import { join } from 'node:path'
 import { temporaryFolder, TestProcess } from '@conclave/testing'
 import { expect, test } from 'vitest'
-import { builtRelease } from '../../../scripts/releases.mjs'
 import { runConclave } from '../../support/conclave.ts'
-import { TODAY } from '../mixed-cluster.ts'
 import { dataOf, open } from '../open-data.ts'
-import { outputOf, printed } from '../stage.ts'
+import { printed, TODAY } from '../../support/stage.ts'
 import { deploy, UP, WRITTEN_ROOT } from './shop.mjs'
 
-function conclave(args: readonly string[], options: object, checkout: string = TODAY) {
+function conclave(args: readonly string[], options: object) {
   const child = new TestProcess(
     process.execPath,
-    [join(checkout, 'packages/conclave/bin/conclave.js'), ...args],
+    [join(TODAY, 'packages/conclave/bin/conclave.js'), ...args],
     options,
   )
   return Object.assign(child, { [Symbol.asyncDispose]: () => child.terminate() })
@@ -58,18 +56,3 @@ test("agent's files of 25b5bb7 - keep the last good release and the data folder"
   await printed(up, 'the good release runs')
   expect(existsSync(join(dataFolder, 'version-2'))).toBe(true)
 })
-
-test(
-  "agent's entry of 25b5bb7 - leads to its servers and its control port",
-  { tags: ['release-0-8-0'] },
-  async () => {
-    await using folder = temporaryFolder()
-    await using up = conclave(UP, deploy(folder.path, 'good'), await builtRelease('25b5bb7'))
-    await printed(up, 'the good release runs')
-    const moved = deploy(folder.path, 'bad')
-    expect(await outputOf(conclave(['status'], moved))).toContain('web')
-    expect(await outputOf(conclave(['logs'], moved))).toContain('the good release runs')
-    await outputOf(conclave(['down'], moved))
-    await up.ended
-  },
-)
