@@ -2,7 +2,6 @@
 
 import { expect, test } from 'vitest'
 import { commandsBelow, fullNameOf, makeProgram } from '../../packages/cli/dist/program.js'
-import { defaultsPage } from '../../scripts/reference/defaults.mjs'
 import { exportsOf } from './declarations.ts'
 import { TOPICS } from './entry-points.ts'
 import { listedNamesOf } from './reference-pages.ts'
@@ -47,12 +46,6 @@ test('reference - the page of the commands has each command and each option', ()
     ])
     .filter(text => !page.includes(text))
   expect(missing, REGENERATE).toEqual([])
-})
-
-test('reference - the page of the defaults is current', () => {
-  const [title, ...blocks] = readText('docs/reference/defaults.md').trim().split('\n\n')
-  // The generator adds a notice and a link.
-  expect([title, ...blocks.slice(1, -1)].join('\n\n'), REGENERATE).toBe(defaultsPage())
 })
 
 test.each([

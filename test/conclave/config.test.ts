@@ -48,7 +48,7 @@ describe('conclave config watch with a failing program', () => {
 
   test.each([
     ['retry', ['--retry'], '11'],
-    ['defaults', ['--defaults', '0.10'], '12'],
+    ['defaults', [], '12'],
   ])('with %s, it repeats until it succeeds or the value changes', async (name, flags, value) => {
     await store(name, '10')
     const watcher = watch(name, ...flags, ...RELOAD)
@@ -65,12 +65,10 @@ describe('conclave config watch with a failing program', () => {
     expect(await watcher.terminate(60_000)).toEqual({ code: 0, signal: null })
   })
 
-  test.each([
-    ['once', []],
-    ['no-retry', ['--defaults', '0.10', '--no-retry']],
-  ])('with %s, it runs once per value, and the views show the failure', async (name, flags) => {
+  test('with --no-retry, it runs once per value, and the views show the failure', async () => {
+    const name = 'once'
     await store(name, '20')
-    const watcher = watch(name, ...flags, ...RELOAD)
+    const watcher = watch(name, '--no-retry', ...RELOAD)
     await eventually(async () => (await rejectionsOf(name)) !== undefined)
     const { stderr } = await config(['list'])
     expect(stderr).toContain("the program of 'config watch' has failed: it has ended with exit code 1")

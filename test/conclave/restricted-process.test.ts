@@ -48,9 +48,9 @@ describe('no home folder', { tags: ['ci', 'root'] }, () => {
   test.each([
     'up --name app -n 1 -- node app.cjs',
     'up --name app -n 1 --rollback -- node app.cjs',
-    'up --defaults 0.10 --name app -n 1 -- node app.cjs',
+    'up --name app -n 1 -- node app.cjs',
     'up apps.json',
-    'up apps.json --defaults 0.10',
+    'up apps.json',
   ])('%s runs and restarts', async words => {
     await using stage = new Stage()
     const conclave = await prepare(stage)

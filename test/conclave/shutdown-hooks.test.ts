@@ -35,9 +35,9 @@ async function start(settings: object, connectClients = async (_port: number): P
 }
 
 test.for(CALLS.flatMap(call => [true, false].map(registers => ({ call, registers }))))(
-  'closeOnSignal - with defaults, $call passes the signal, and no idle client holds it up (registered: $registers)',
+  'closeOnSignal - $call passes the signal, and no idle client holds it up (registered: $registers)',
   async settings => {
-    const { program, until } = await start({ ...settings, defaults: '0.10' }, async port => {
+    const { program, until } = await start(settings, async port => {
       open(port, '/socket.io/?EIO=4&transport=polling&sid=1')
       const clients = [open(port, '/', UPGRADE), open(port, '/events', 'Accept: text/event-stream\r\n')]
       await Promise.all(clients.map(client => once(client, 'data')))
@@ -49,27 +49,13 @@ test.for(CALLS.flatMap(call => [true, false].map(registers => ({ call, registers
   },
 )
 
-test.for(CALLS)(
-  'closeOnSignal - without defaults, %s passes no argument, and waits for WebSockets',
-  async call => {
-    const { program } = await start({ call, registers: true, drainTimeoutMs: 1_000 }, port =>
-      once(open(port, '/', UPGRADE), 'data'),
-    )
-    const logged = call === 'connectCluster' ? /without the end of all requests/ : /^/
-    program.signal('SIGTERM')
-    await program.ended
-    expect(program.stdout).toContain('hook()\n')
-    expect(program.stderr).toMatch(logged)
-  },
-)
-
 test('closeOnSignal - close resolves in a hook, also in the callback of a server that has awaited a request', async () => {
   let port = 0
   const { program, until } = await start({ call: 'connectCluster' }, async given => (port = given))
   const answer = once(open(port, '/slow', 'Connection: close\r\n'), 'data')
   await until('request')
   program.signal('SIGTERM')
-  await until('hook()')
+  await until('hook(SIGTERM)')
   program.signal('SIGUSR2')
   expect(String(await answer)).toContain('answer')
   expect([(await program.ended).code, program.stderr]).toEqual([0, ''])
@@ -86,7 +72,7 @@ test('closeOnSignal - close resolves after the hook has awaited an older socket'
 test.for(CALLS)(
   'closeOnSignal - a hook of %s can await the WebSockets of a server that listens',
   async call => {
-    const { program } = await start({ call, awaits: 'WebSocket', defaults: '0.10' }, port =>
+    const { program } = await start({ call, awaits: 'WebSocket' }, port =>
       once(open(port, '/', UPGRADE), 'data'),
     )
     program.signal('SIGTERM')
@@ -96,7 +82,7 @@ test.for(CALLS)(
 
 test('close - ends only the WebSockets of registered servers, and leaves other upgrades to the request handler', async () => {
   await using zooKeeper = await inMemoryServer()
-  const options = { defaults: '0.10', connect: zooKeeper.connectString, drainTimeoutMs: 3_600_000 }
+  const options = { connect: zooKeeper.connectString, drainTimeoutMs: 3_600_000 }
   await using cluster = await connectCluster(options)
   const [registered, other, plain] = await Promise.all(
     [true, true, false].map(async hasWebSockets => {
@@ -119,10 +105,4 @@ test('close - ends only the WebSockets of registered servers, and leaves other u
   await Promise.all([cluster.close(), once(registered!.client, 'end')])
   other!.client.write('echo')
   expect(String(await once(other!.client, 'data'))).toBe('echo')
-})
-
-test.for(['passSignal', 'closeWebSockets'])('connectCluster - %s must be a boolean', async name => {
-  await expect(connectCluster({ connect: '127.0.0.1:1', [name]: 'yes' })).rejects.toThrow(
-    `${name} must be true or false`,
-  )
 })

@@ -11,7 +11,7 @@ const WAIT = { timeoutMs: 120_000 }
 const onMissed = () => {}
 
 test('test cluster - settle follows a chain of messages and tasks on every connection', async () => {
-  await using local = await testCluster({ defaults: '0.10' })
+  await using local = await testCluster()
   await using own = await connectCluster({ connect: local.connect })
   const [queue, seen] = [local.cluster.queue('chain'), []]
   await queue.work({ relay: n => void local.cluster.topic('news').publish(n + 1) })
@@ -26,7 +26,7 @@ test('test cluster - settle follows a chain of messages and tasks on every conne
 })
 
 test('test cluster - settle waits for a reconnection, and for onMissed', async () => {
-  await using local = await testCluster({ defaults: '0.10' })
+  await using local = await testCluster()
   const [topic, seen] = [local.cluster.topic('news'), []]
   const subscription = await topic.subscribe(n => seen.push(n), {
     onMissed: ({ reason }) => local.cluster.zk.sync().then(() => seen.push(reason)),
@@ -41,7 +41,7 @@ test('test cluster - settle waits for a reconnection, and for onMissed', async (
 })
 
 test("test cluster - settle names a stuck subscriber, and ignores closed ones and another cluster's", async () => {
-  await using local = await testCluster({ defaults: '0.10' })
+  await using local = await testCluster()
   await using other = await testCluster()
   const subscription = await local.cluster.topic('news').subscribe(() => deferred().promise, { onMissed })
   await local.cluster.topic('news').publish(1)
@@ -54,24 +54,10 @@ test("test cluster - settle names a stuck subscriber, and ignores closed ones an
   await local.settle(WAIT)
 })
 
-test('test cluster - without the defaults, settle waits for a handler, or else warns of it', async () => {
-  const [warnings, seen, gate] = [[], [], deferred()]
-  const logger = { log: (_, message) => message.startsWith('settle') && warnings.push(message) }
-  await using local = await testCluster({ logger })
-  const topic = local.cluster.topic('news')
-  await topic.subscribe(n => gate.promise.then(() => seen.push(n)), { onMissed })
-  await topic.publish(1)
-  await local.settle(WAIT)
-  expect([seen, warnings]).toEqual([[], [expect.stringContaining('pass awaitSlowSubscribers')]])
-  void local.cluster.zk.sync().then(gate.resolve)
-  await local.settle(WAIT)
-  expect([seen, warnings.length]).toEqual([[1], 1])
-})
-
 test.each(['adds', 'awaits'])(
   'test cluster - skipAll runs a delayed task that a handler %s',
   async kind => {
-    await using local = await testCluster({ defaults: '0.10', logger: { log() {} } })
+    await using local = await testCluster({ logger: { log() {} } })
     const [queue, seen] = [local.cluster.queue('later'), []]
     await queue.work({ remind: n => void seen.push(n) })
     const handle = async n => {

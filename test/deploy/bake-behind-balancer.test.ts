@@ -48,7 +48,7 @@ test.each([
     'v2/app.cjs': app(delay),
   })
   const [port, front] = [await freePort(), await freePort()]
-  up(`--defaults 0.10 -n 2 --listen ${port} --check http://127.0.0.1:$PORT/version ${flags} -- node app.cjs`)
+  up(`-n 2 --listen ${port} --check http://127.0.0.1:$PORT/version ${flags} -- node app.cjs`)
   await untilUp(2)
   const guide = blockOf('three-machines', 'listen shop')
     .replace(/bind :80\n.*v6only/, `bind 127.0.0.1:${front}`)

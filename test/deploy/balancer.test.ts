@@ -12,7 +12,7 @@ import { blockOf, shell } from './support/guides.ts'
 
 const [MACHINE, CLIENT] = [0, 1]
 const ipv6Of = (host: number): string => `fd00::${host + 1}`
-const FLAGS = / (--defaults \S+) .* (--listen .*) --connect /
+const FLAGS = / (--listen .*) --connect /
   .exec(blockOf('three-machines', 'conclave up'))!
   .slice(1)
   .join(' ')

@@ -21,7 +21,7 @@ import { blockOf } from './support/guides.ts'
 const [PLAIN, PEER, ADD, LEADER] = ['/version', '/search/peer', '/search/add', '/search/leader'] as const
 const RATES = { [PLAIN]: 13, [PEER]: 13, [ADD]: 27, [LEADER]: 27 }
 const REPLICAS = APP_HOSTS.length * REPLICAS_PER_HOST
-const FLAGS = / (--defaults \S+) .*:3000 (.*) --connect /
+const FLAGS = /:3000 (.*) --connect /
   .exec(blockOf('three-machines', 'conclave up'))!
   .slice(1)
   .join(' ')

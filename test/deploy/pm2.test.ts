@@ -208,7 +208,7 @@ test.each(TOOLS)('pm2 - log files, delays, watching and streams under %s', async
       },
       { name: 'plain', script: 'talker.js', output: 'logs/plain.log', error: '/dev/null' },
       { script: 'job.js', wait_ready: false, restart_delay: 3_600_000 },
-      { script: 'npm-stats.js', shutdown_with_message: true, conclave: { openStdin: true } },
+      { script: 'npm-stats.js', shutdown_with_message: true },
       { script: 'build.js', cwd: 'site', watch: true, ignore_watch: ['dist'], env: { PORT: port } },
     ),
   })

@@ -214,7 +214,7 @@ test('systemd - --systemd works beside the unit of 0.7.0, and for a user without
   }
 })
 
-test('systemd - a unit with --defaults boots the last good release while its link dangles', async () => {
+test('systemd - a unit boots the last good release while its link dangles', async () => {
   await using project = new Project()
   await using machine = new SystemdMachine(project.beside('machine'))
   await project.install(
@@ -234,7 +234,7 @@ test('systemd - a unit with --defaults boots the last good release while its lin
     folder: string,
     port: number,
   ) => `ln -sfn releases/${folder} /srv/shop/current; cd /srv/shop/current
-    conclave up --systemd --defaults 0.10 --name shop -n 1 --listen ${port} --env-file ../../shop.env -- node web.js`
+    conclave up --systemd --name shop -n 1 --listen ${port} --env-file ../../shop.env -- node web.js`
   await machine.run(deploy('v1', 3001))
   // The unit works after a fallback, so it keeps the new port.
   const fallback = await machine.try(deploy('v3', 3000))

@@ -24,7 +24,7 @@ test("docs - addresses in examples are replaced by the server's, but chroots sta
   })
 })
 
-test.each(['', "defaults: '0.10'", "defaults: '0.10', closeOnSignal: true"])(
+test.each(['', 'closeOnSignal: true'])(
   "docs - a connection with only the options { %s } gets the server's address",
   options => {
     const { code } = atServer(`connectCluster(${options && `{ ${options} }`})`, 'localhost:5000')

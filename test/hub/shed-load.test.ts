@@ -90,11 +90,10 @@ test.each([
   ['new', 'was not sent', []],
   ['waiting', 'has stopped waiting', ['cancelAll', 'call', 'durableCall', 'submit']],
 ])(
-  'shedLoad - the %s calls of a request fail in a crowded replica, and leave nothing',
+  'load shedding - the %s calls of a request fail in a crowded replica, and leave nothing',
   async (age, fate, unknown) => {
     await using scene = await hubScene()
     const cluster = await scene.connect({
-      shedLoad: true,
       connect: await scene.hub.addSecret({ name: 'admin', scope: 'operate' }),
     })
     await cluster.queue('other').add('run')
@@ -123,9 +122,9 @@ test.each([
   },
 )
 
-test('shedLoad - an add that the hub may have received has an unknown outcome', async () => {
+test('load shedding - an add that the hub may have received has an unknown outcome', async () => {
   await using scene = await hubScene()
-  const cluster = await scene.connect({ shedLoad: true })
+  const cluster = await scene.connect()
   await cluster.queue('q').add('run')
   scene.proxy.hold()
   const [adding] = await inRequest(() => [
@@ -140,17 +139,17 @@ test('shedLoad - an add that the hub may have received has an unknown outcome', 
   expect(await adding).toMatchObject({ code: 'CONNECTION_LOSS', outcome: 'unknown' })
 })
 
-test('shedLoad - spares releases, results, cached reads, calls outside open requests, and other connections', async () => {
+test('load shedding - spares releases, results, cached reads, and calls outside open requests', async () => {
   await using scene = await hubScene()
-  const [cluster, plain] = [await scene.connect({ shedLoad: true }), await scene.connect()]
+  const cluster = await scene.connect()
   const server = createServer((_, response) => response.end('served')).listen(0, '127.0.0.1')
-  const shop = cluster.service('shop', { prefetch: true })
+  const shop = cluster.service('shop')
   await shop.register(server, { noticeMs: 0 })
   const [queue, locks] = [cluster.queue('q'), new TtlLocks(cluster.zk, '/ttl')]
   const task = await queue.add('run', 1, { id: 'first' })
   const lease = await cluster.lock('a').acquire()
   await locks.acquire('a', { owner: 'me', ttlMs: 600_000 })
-  await stopHub(scene, cluster, plain)
+  await stopHub(scene, cluster)
   const unawaited = await inRequest(response => [queue.add('run', 2), response.end()])
   await setCrowded(true)
 
@@ -159,7 +158,6 @@ test('shedLoad - spares releases, results, cached reads, calls outside open requ
     queue.task('first').result(),
     locks.release('a', { owner: 'me' }),
     lease.release(),
-    plain.queue('q').add('run', 3),
   ])
   const afterResponse = await inRequest(response => [response.end(), queue.add('run', 4)])
   const spared = Promise.all([...essential, ...afterResponse, ...unawaited, queue.add('run', 5)])
@@ -171,12 +169,5 @@ test('shedLoad - spares releases, results, cached reads, calls outside open requ
   await scene.start()
   await queue.work({ run: input => input })
   expect((await spared).slice(0, 3)).toEqual([1, 1, true])
-  await plain.lock('a').withLock(() => {})
-})
-
-test('shedLoad and prefetch - must be booleans', async () => {
-  await using scene = await hubScene()
-  await expect(scene.connect({ shedLoad: 'yes' })).rejects.toThrow('shedLoad must be true or false')
-  const cluster = await scene.connect()
-  expect(() => cluster.service('shop', { prefetch: 1 as never })).toThrow('prefetch must be true or false')
+  await cluster.lock('a').withLock(() => {})
 })

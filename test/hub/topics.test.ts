@@ -154,7 +154,7 @@ test(
     const list = async (...flags) =>
       (await conclave(['topics', ...flags], { CONCLAVE_CONNECT: connect })).stdout
     await using old = await connectCluster({ connect, logger: { log() {} } })
-    await using cluster = await connectCluster({ connect, logger: { log() {} }, defaults: '0.10' })
+    await using cluster = await connectCluster({ connect, logger: { log() {} } })
     for (const [each, maxLagMs] of [[old], [cluster], [cluster, Infinity]])
       subscriptions.push(await each.topic('news').subscribe(() => stall.promise, { onMissed() {}, maxLagMs }))
     await cluster.topic('news').publish(1)

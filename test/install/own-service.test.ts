@@ -46,7 +46,7 @@ async function startShop(project: Project, connect: string | undefined) {
     expect(GUIDE).toContain(`conclave ${line}`)
     return [join(project.folder, 'node_modules/.bin/conclave'), ...line.split(' '), ...more]
   }
-  const up = project.start(words('up --defaults 0.10 -n 3 -- node --import tsx app.ts'))
+  const up = project.start(words('up -n 3 -- node --import tsx app.ts'))
   // `stdout` keeps only the end of a long output.
   let journal = ''
   up.line(line => void (journal += `${line}\n`)).catch(() => {})

@@ -18,7 +18,7 @@ globalThis.Date = class extends RealDate {
   static now() { return RealDate.now() + ${skewMs} }
 }
 const cron = createRequire(${JSON.stringify(program('node-cron'))})('node-cron')
-const cluster = await connectCluster({ defaults: '0.10', closeOnSignal: true })
+const cluster = await connectCluster({ closeOnSignal: true })
 const report = ({ date }) => console.log('tick', date.getTime())
 ${LINES!.replace('0 3 * * *', '* * * * * *').replace("'report'", "'daily/report: Ü'")}
 console.log('ready')`

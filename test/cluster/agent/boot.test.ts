@@ -19,7 +19,7 @@ const releaseOf = (folder: string, word: string): Record<string, string> => ({
   [`${folder}/ecosystem.config.js`]: ecosystem(word),
 })
 const FILES = { ...releaseOf('v1', 'one'), ...releaseOf('v2', 'two'), ...releaseOf('v3', 'three') }
-const PROGRAM = '-n 1 --rollback --env-file .env -- ./run'
+const PROGRAM = '-n 1 --env-file .env -- ./run'
 
 async function openSite(hosts?: readonly string[]) {
   const site = await openHosts(FILES, hosts)
@@ -36,7 +36,6 @@ test.each([
   ['has a broken ecosystem file', 'ecosystem.config.js', 'ecosystem.config.js', 'module.exports = {'],
   ['lacks the script of its ecosystem file', 'ecosystem.config.js', 'app.cjs', undefined],
   ['is deleted', PROGRAM, '', undefined],
-  ['is deleted, under --defaults', PROGRAM.replace('--rollback', '--defaults 0.10'), '', undefined],
   ['is deleted with its ecosystem file', 'ecosystem.config.js', '', undefined],
 ])(
   'boot - runs the last good release if the new one %s, and a later restart works',

@@ -4,12 +4,12 @@ import { createServer } from 'node:http'
 import { hostname } from 'node:os'
 import { pathToFileURL } from 'node:url'
 
-const { BUILD, PORT, PREFERS } = process.env
+const { BUILD, PORT } = process.env
 const { connectCluster, reachableAddress } = await import(
   pathToFileURL(`${BUILD}/packages/conclave/dist/bundle.js`).href
 )
 const cluster = await connectCluster({ closeOnSignal: true })
-const shop = cluster.service('shop', PREFERS ? { preferReachable: true } : {})
+const shop = cluster.service('shop')
 const shards = shop.shards(6, () => {})
 const self = `${hostname()}:${PORT}`
 const KEYS = Array.from({ length: 100 }, (_, key) => String(key))
@@ -45,7 +45,4 @@ async function respond(url, response) {
 
 const server = createServer(({ url }, response) => void respond(url, response))
 await shop.register(server.listen(Number(PORT), await reachableAddress(cluster.zk)))
-await Promise.all([
-  shards.serve(PREFERS ? { preferReachable: true } : {}),
-  shop.lead(undefined, { preferReady: true }),
-])
+await Promise.all([shards.serve(), shop.lead()])

@@ -51,7 +51,6 @@ export class ReachSite implements AsyncDisposable {
       [...commandOf(agent), 'up', ...flags, '--connected-path', '/connected', '--', ...program],
       {
         BUILD: replica,
-        PREFERS: replica === root ? 'yes' : '',
         XDG_DATA_HOME: join(this.#folder.path, `data-${machine}`),
       },
     )

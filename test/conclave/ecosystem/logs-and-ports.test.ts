@@ -126,17 +126,12 @@ test('ports - a restart warns of the port that it closes, and a collision names 
   )
 })
 
-test('standard input - an app that exits at its end gets advice, and the advice helps', async () => {
-  const { ok, run } = openHome({
+test('standard input - stays open, for an app that would exit at its end', async () => {
+  const { ok } = openHome({
     'shop/watcher.js': "process.stdin.on('end', () => process.exit()).resume()",
-    [FILE]: fileOf(
-      { name: 'ended', script: 'watcher.js' },
-      { name: 'open', script: 'watcher.js', conclave: { openStdin: true } },
-    ),
+    [FILE]: fileOf({ name: 'open', script: 'watcher.js' }),
   })
-  const { stderr } = await run(UP)
-  expect(stderr).toMatch(/ended has not started.*add conclave: \{ openStdin: true \}/)
-  expect(stderr).not.toContain('open has not started')
+  await ok(UP)
   expect((await ok('logs --name open')).stdout).not.toContain('exit code')
 })
 

@@ -12,7 +12,7 @@ import { testCluster } from 'conclave/testing'
 const TIMEOUT_MS = 120_000
 
 let local
-beforeAll(async () => void (local = await testCluster({ defaults: '0.10' })), TIMEOUT_MS)
+beforeAll(async () => void (local = await testCluster()), TIMEOUT_MS)
 afterAll(() => local.close(), TIMEOUT_MS)
 
 async function echo(request, response) {

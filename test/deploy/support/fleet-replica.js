@@ -87,4 +87,4 @@ async function lead() {
 const server = createServer(({ url }, response) => void respond(url, response))
 if (has('worker')) await mail.work({ send: ({ isBad }) => (isBad || has('task') ? fail() : release) })
 await shop.register(server.listen(Number(PORT)))
-await shop.lead(lead, { preferReady: true })
+await shop.lead(lead)

@@ -24,8 +24,8 @@ async function respond(url, response) {
 note('starts')
 const server = createServer(({ url }, response) => void respond(url, response)).listen(Number(PORT))
 
-const cluster = await connectCluster({ closeOnSignal: true, establishTimeoutMs: Infinity, shedLoad: true })
-const shop = cluster.service('shop', { prefetch: true })
+const cluster = await connectCluster({ closeOnSignal: true, establishTimeoutMs: Infinity })
+const shop = cluster.service('shop')
 const audit = cluster.queue('audit')
 // The guide's balancer forwards only `/version` and the paths below `/search/`.
 Object.assign(routes, {
@@ -36,4 +36,4 @@ Object.assign(routes, {
 })
 await shop.register(server)
 await audit.work({ searched() {} })
-await shop.lead(() => note('leads'), { preferReady: true })
+await shop.lead(() => note('leads'))

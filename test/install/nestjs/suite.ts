@@ -47,7 +47,7 @@ async function start(connect: string, { imports = [], providers = [] }: ModuleMe
 }
 
 test('a test cluster replaces the connection, and stays open', async () => {
-  const local = await testCluster({ defaults: '0.10' })
+  const local = await testCluster()
   const module = await Test.createTestingModule({ imports: [AppModule] })
     .overrideProvider(Conclave)
     .useValue(local.cluster)

@@ -327,20 +327,18 @@ const SHAPES: readonly (readonly [
     /no effect: nodeArgs\n.*cannot send 'ready'/,
   ],
   [
-    'keys in camel case that would stop a file of 0.8.0',
-    ...js(
-      "{ script: 'app.js', cronRestart: '0 3 * * *', maxMemoryRestart: 512, execInterpreter: 'pypy', execMode: 'cluster', appendEnvToName: true, nodeArgs: '-x', env: { PORT: 3000 } }",
-    ),
-    [{ name: 'app', command: 'node|-x|./app.js', port: 'own' }],
-    /appendEnvToName; the name gets no suffix.*\ncronRestart has no effect: .*not supported.*\nmaxMemoryRestart has no effect: .*\nexecInterpreter has no effect: .*not installed\nexecMode has no effect: it would change who listens/,
+    'a camel-case key that pm2 reads too late',
+    ...js("{ script: 'app.js', execMode: 'cluster', appendEnvToName: true, env: { PORT: 3000 } }"),
+    [{ name: 'app', listen: LOOPBACK }],
+    /appendEnvToName; the name gets no suffix/,
   ],
   [
-    'wrong values of keys that 0.8.0 ignores',
+    'values that only pm2 can follow',
     ...js(
-      "{ script: 'app.js', restart_delay: 'soon', out_file: {}, log_file: true, time: 'often', watch: true, ignore_watch: [/dist/, 'tmp'], watch_options: { followSymlinks: false } }",
+      "{ script: 'app.js', log_file: true, watch: true, ignore_watch: [/dist/, 'tmp'], watch_options: { followSymlinks: false } }",
     ),
     [{ ignoreWatch: ['tmp'] }],
-    /restart_delay must be .*no effect\n.*followSymlinks has no effect.*\n.*only paths and glob patterns.*\n.*out_file must be a string.*\n.*log_file needs a path.*\n.*time must be true or false/,
+    /followSymlinks has no effect.*\n.*only paths and glob patterns.*\n.*log_file needs a path/,
   ],
   [
     'scripts that are named like a package manager',
@@ -374,17 +372,15 @@ const SHAPES: readonly (readonly [
   ],
   [
     'zeros, which pm2 takes for its defaults',
-    ...app(
-      'kill_timeout: 0, wait_ready: true, listen_timeout: 0, restart_delay: 0, conclave: { open_stdin: true }',
-    ),
-    [{ drainTimeout: 1_600, readyTimeoutMs: 3_000, hasOpenInput: true }],
+    ...app('kill_timeout: 0, wait_ready: true, listen_timeout: 0, restart_delay: 0'),
+    [{ drainTimeout: 1_600, readyTimeoutMs: 3_000 }],
   ],
   [
     'settings that differ from pm2',
     ...app(
       "pid_file: 'a.pid', treekill: false, expBackoffRestartDelay: 100, watch: [], interpreter: 'tools/node', exec_mode: 'cluster', env: { PM2_KILL_SIGNAL: 'SIGTERM' }",
     ),
-    [{ hasOpenInput: false }],
+    [{ name: 'app' }],
     /grows to 30 s; no pid file is written; a stop always ends.*\n.*PM2_KILL_SIGNAL has no effect.*\n.*its interpreter runs the script.*\n.*an empty watch list/,
   ],
   [
@@ -407,7 +403,7 @@ test.each(SHAPES)('ecosystem - reads %s', async (_, name, text, apps, warning = 
 })
 
 test('ecosystem - selects apps, and warns of an environment that no app has', async () => {
-  const file = js("{ script: 'app.js' }, { script: 'bot.py', autorestart: false }")
+  const file = js("{ script: 'app.js' }, { script: 'bot.py', autorestart: false, out_file: {} }")
   expect(await read(...file, { only: ['app'] })).toMatchObject({
     apps: [{ name: 'app' }],
     warnings: [expect.stringContaining('env_production')],
@@ -415,41 +411,36 @@ test('ecosystem - selects apps, and warns of an environment that no app has', as
   await expect(read(...file, { only: ['web'] })).rejects.toThrow("has no app 'web'; its apps are app, bot")
 })
 
-const DEFAULTS = "conclave: { defaults: '0.10' }"
 const WEB = "script: 'app.js', instances: 2, env: { PORT: 3000, A: 1, B: 1 }, env_production: { B: 3 }"
 const DEPLOY = 'deploy: { production: { env: { A: 2, B: 2 } } }'
 
 test.each([
-  ['the flag', `apps: [{ ${WEB} }]`, { defaults: '0.10' }],
-  ['the file', `apps: [{ ${WEB} }], ${DEFAULTS}`, {}],
-  ['the app', `apps: [{ ${WEB}, ${DEFAULTS} }]`, {}],
-])('ecosystem - takes the defaults that %s names', async (_, keys, options) => {
-  const { apps, warnings } = await read('a.config.js', `module.exports = { ${keys}, ${DEPLOY} }`, options)
-  expect(apps).toMatchObject([
-    { connectedPath: '/.conclave/connected', startOffline: true, hasOpenInput: true },
-  ])
+  ['no settings', `apps: [{ ${WEB} }]`],
+  ['a retired key beside apps', `apps: [{ ${WEB} }], conclave: { defaults: '0.10' }`],
+  [
+    'retired keys',
+    `apps: [{ ${WEB}, conclave: { defaults: '0.10', open_stdin: true, preferDeployEnv: true } }]`,
+  ],
+])('ecosystem - a file with %s gets the defaults', async (_, keys) => {
+  const { apps, warnings } = await read('a.config.js', `module.exports = { ${keys}, ${DEPLOY} }`)
+  expect(apps).toMatchObject([{ connectedPath: '/.conclave/connected', startOffline: true }])
   expect(apps[0].variables).toEqual({ PORT: '3000', A: '2', B: '3' })
   expect(warnings).toEqual([expect.stringContaining('no effect: deploy')])
 })
 
 test('ecosystem - keys and flags turn each default off', async () => {
-  const off = 'connectedPath: false, openStdin: false, preferDeployEnv: false'
+  const off = 'connectedPath: false, rollback: false'
   const other = "{ script: 'bot.py', conclave: { startOffline: true } }"
-  const text = `module.exports = { apps: [{ ${WEB}, conclave: { ${off} } }, ${other}], ${DEFAULTS}, ${DEPLOY} }`
+  const text = `module.exports = { apps: [{ ${WEB}, conclave: { ${off} } }, ${other}], ${DEPLOY} }`
   const { apps, warnings } = await read('a.config.js', text, { startOffline: false })
-  expect(apps).toMatchObject([
-    { connectedPath: false, hasOpenInput: false, variables: { A: '1' } },
-    { startOffline: true, hasOpenInput: true },
-  ])
+  expect(apps).toMatchObject([{ connectedPath: false, rollback: false }, { startOffline: true }])
   expect([apps[0].startOffline, apps[1].connectedPath, warnings.length]).toEqual([undefined, undefined, 1])
 })
 
-test('ecosystem - leaves out a default that would give two apps one port', async () => {
+test('ecosystem - refuses a PORT under deploy that two apps would share', async () => {
   const other = "{ script: 'bot.py', env: { PORT: 8000 } }"
   const text = `module.exports = { apps: [{ ${WEB} }, ${other}], deploy: { production: { env: { PORT: 80 } } } }`
-  const { apps, warnings } = await read('a.config.js', text, { defaults: '0.10' })
-  expect(apps).toMatchObject([{ listen: LOOPBACK, hasOpenInput: true }, { variables: { PORT: '8000' } }])
-  expect(warnings.join()).toContain('its env decides PORT')
+  await expect(read('a.config.js', text)).rejects.toThrow('app and bot have the PORT 80')
 })
 
 test.each([
@@ -508,10 +499,20 @@ test.each([
   [...app("env: 'A=secret'"), /env must be an object of names and values$/],
   [...app('args: [{}]'), 'args must be a string or a list of strings'],
   [...app("conclave: { chekc: 'true' }"), 'conclave.chekc is unknown'],
-  [...app("conclave: { defaults: '0.9' }"), "app app: conclave.defaults is '0.9', but"],
-  ['a.yml', 'conclave:\n  defaults: 0.10\napps:\n  - script: app.js', 'write the version in quotes'],
+  [...app("conclave: { defaults: '0.9' }"), 'app app: conclave.defaults is no longer an option'],
+  [
+    'a.yml',
+    'conclave:\n  defaults: 0.10\napps:\n  - script: app.js',
+    'conclave.defaults is no longer an option',
+  ],
   ['a.yml', 'conclave:\n  listen: 80\napps:\n  - script: app.js', 'conclave.listen belongs into an app'],
-  [...app("conclave: { openStdin: 'yes' }"), 'conclave.openStdin must be true or false'],
+  [...app('conclave: { openStdin: false }'), 'conclave.openStdin is no longer an option'],
+  [...app('conclave: { preferDeployEnv: false }'), 'conclave.preferDeployEnv is no longer an option'],
+  [...app("cronRestart: '0 3 * * *'"), 'cron_restart is not supported'],
+  [...app('maxMemoryRestart: 512'), 'a number means bytes'],
+  [...app("restart_delay: 'soon'"), 'restart_delay must be a number of milliseconds'],
+  [...app('out_file: {}'), 'out_file must be a string'],
+  [...app("time: 'often'"), 'time must be true or false'],
   [...app('conclave: { startTimeout: 30 }'), 'conclave.startTimeout needs a unit'],
   [...app('conclave: { listen: 65536 }'), 'conclave.listen must be a port from 1 to 65535'],
   [...js("{ script: 'serve' }"), "pm2's own file server"],

@@ -84,9 +84,9 @@ async function pendingPost(call, options: object, health?) {
 }
 
 test.for(Object.entries(CALLS))(
-  '%s - with rejectOnFailover, rejects a sent POST whose holder is lost, and never repeats it',
+  '%s - rejects a sent POST whose holder is lost, and never repeats it',
   async ([, call]) => {
-    const { old, next, post } = await pendingPost(call, { rejectOnFailover: true })
+    const { old, next, post } = await pendingPost(call, {})
     await old.vanish()
     void holdTerms(next.shop)
     expect(await post).toMatchObject({
@@ -99,18 +99,14 @@ test.for(Object.entries(CALLS))(
 )
 
 const ENDS = {
-  'is lost, without the option': [{}, ({ old }) => old.vanish()],
-  'only resigns': [{ rejectOnFailover: true }, ({ resign }) => resign()],
-  'leaves gracefully': [
-    { rejectOnFailover: true },
-    ({ old, resign }) => old.registration.unregister().then(resign),
-  ],
+  'only resigns': [{}, ({ resign }) => resign()],
+  'leaves gracefully': [{}, ({ old, resign }) => old.registration.unregister().then(resign)],
   'leaves gracefully, unseen by the caller': [
-    { rejectOnFailover: true, keepLostMs: 0, onlyLeaderWatches: true },
+    { keepLostMs: 0, onlyLeaderWatches: true },
     ({ old, resign }) => old.registration.unregister().then(resign),
   ],
   'fails its health check': [
-    { rejectOnFailover: true },
+    {},
     async ({ resign, caller, fail }) => {
       fail()
       const registry = new ServiceRegistry(caller.zk, '/services')
@@ -120,20 +116,19 @@ const ENDS = {
   ],
 } as const
 
-testOnce.for([
-  ...Object.keys(ENDS).map(title => ['fetchLeader', title]),
-  ['fetchOwner', 'is lost, without the option'],
-  ['fetchOwner', 'only resigns'],
-])('%s - a sent POST waits for a holder that %s', async ([name, title]) => {
-  const [call, [options, end]] = [CALLS[name!], ENDS[title!]]
-  let isHealthy = true
-  const scene = await pendingPost(call, options, { check: () => isHealthy, intervalMs: 20 })
-  const { get } = await scene.startGet()
-  await end({ ...scene, fail: () => (isHealthy = false) })
-  void holdTerms(scene.next.shop)
-  expect(await get).toBe('next')
-  // The GET has moved after two checks for a loss. This call lasts for one more check.
-  await scene.shop.fetch('/hang', { timeoutMs: 300 }).catch(() => {})
-  scene.thaw()
-  expect(await scene.post).toBe('old')
-})
+testOnce.for([...Object.keys(ENDS).map(title => ['fetchLeader', title]), ['fetchOwner', 'only resigns']])(
+  '%s - a sent POST waits for a holder that %s',
+  async ([name, title]) => {
+    const [call, [options, end]] = [CALLS[name!], ENDS[title!]]
+    let isHealthy = true
+    const scene = await pendingPost(call, options, { check: () => isHealthy, intervalMs: 20 })
+    const { get } = await scene.startGet()
+    await end({ ...scene, fail: () => (isHealthy = false) })
+    void holdTerms(scene.next.shop)
+    expect(await get).toBe('next')
+    // The GET has moved after two checks for a loss. This call lasts for one more check.
+    await scene.shop.fetch('/hang', { timeoutMs: 300 }).catch(() => {})
+    scene.thaw()
+    expect(await scene.post).toBe('old')
+  },
+)

@@ -35,7 +35,6 @@ async function replicas(ids: string, { intervalMs = 50, ...leadOptions }: Record
     })
     const stop = new AbortController()
     const leading = instance.shop.lead(() => terms.push(id), {
-      preferReady: true,
       signal: stop.signal,
       ...leadOptions,
     })
@@ -134,8 +133,8 @@ test('preferReady - a leader that closes during its drain leaves the election', 
   await eventually(() => expect(terms).toEqual(['a', 'b']))
 })
 
-test('preferReady - is off by default, and a failing work still rejects', async () => {
-  const { scene, failing, terms, afterChecks } = await replicas('ab', { preferReady: undefined })
+test('preferReady - can be off, and a failing work still rejects', async () => {
+  const { scene, failing, terms, afterChecks } = await replicas('ab', { preferReady: false })
   failing.add('a')
   await afterChecks(6)
   expect(terms).toEqual(['a'])
@@ -143,12 +142,8 @@ test('preferReady - is off by default, and a failing work still rejects', async 
   const other = cluster.service('other')
   await other.register(http, { noticeMs: 0 })
   await expect(other.lead(undefined, { preferReady: 'yes' })).rejects.toThrow('preferReady must be')
-  expect(() => cluster.service('third', { preferReachable: 'yes' })).toThrow('preferReachable must be')
-  expect(() => cluster.service('third', { rejectOnFailover: 1 })).toThrow('rejectOnFailover must be')
   await expect(other.shards(1, () => {}).serve({ preferReachable: 'yes' })).rejects.toThrow(
     'preferReachable must be',
   )
-  await expect(
-    other.lead(() => Promise.reject(new Error('no database')), { preferReady: true }),
-  ).rejects.toThrow('no database')
+  await expect(other.lead(() => Promise.reject(new Error('no database')))).rejects.toThrow('no database')
 })
