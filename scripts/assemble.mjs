@@ -15,7 +15,6 @@ import { gzipSync } from 'node:zlib'
 import { codeOf, dataFiles, manifests, tracingHints } from './assemble/code.mjs'
 import { withSharedHelpers } from './assemble/helpers.mjs'
 import { compactPrograms, withTabs } from './assemble/indentation.mjs'
-import { forwardersOf, MOVED_MODULES } from './assemble/moved.mjs'
 import { workspaceFile } from './assemble/specifiers.mjs'
 import { addThreadCopies } from './assemble/threads.mjs'
 import { placeOfTypes, typesOf } from './assemble/types.mjs'
@@ -49,7 +48,7 @@ export async function assemble(folder) {
   const daily = 'conclave/dist/program/daily.cjs'
   modules.set(`${daily}.gz`, gzipSync(modules.get(daily), { level: 9 }))
   modules.delete(daily)
-  const atRunTime = new Map([...modules, ...manifests(), ...forwardersOf(MOVED_MODULES, 'conclave/dist')])
+  const atRunTime = new Map([...modules, ...manifests()])
   const files = [
     ...atRunTime,
     ['shipped-files.js', tracingHints(['../package.json', ...atRunTime.keys(), ...dataFiles()])],

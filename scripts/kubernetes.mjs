@@ -45,7 +45,7 @@ function buildImages() {
   }
   if (!existsSync(join(env.ARCHIVES, 'node-26-slim.tar'))) images(root, 'base', folderOf('node-26'))
 
-  const pack = [process.execPath, join(root, 'scripts/pack.mjs'), '--no-parts', hub]
+  const pack = [process.execPath, join(root, 'scripts/pack.mjs'), '--no-jars', hub]
   execFileSync('nice', pack, { stdio: 'inherit' })
   cpSync(hub, shop, { recursive: true })
   images(hub, 'build', 'registry.example.com/hub:1', '--file', join(root, 'deploy/hub/Dockerfile'), '.')

@@ -62,7 +62,7 @@ function install() {
   for (const folder of [project, join(drive, 'data')]) rmSync(folder, { recursive: true, force: true })
   mkdirSync(project, { recursive: true })
   writeFileSync(join(project, 'package.json'), '{ "type": "module" }')
-  const tarball = run(process.execPath, [join(root, 'scripts/pack.mjs'), '--no-parts', prefix]).trim()
+  const tarball = run(process.execPath, [join(root, 'scripts/pack.mjs'), '--no-jars', prefix]).trim()
   const flags = ['--os=win32', '--cpu=x64', '--ignore-scripts', '--no-bin-links', '--no-audit', '--no-fund']
   run('npm', ['install', ...flags, tarball], { cwd: project })
 }

@@ -6,12 +6,12 @@ import { fileURLToPath } from 'node:url'
 
 export const root = fileURLToPath(new URL('..', import.meta.url))
 
-/** The folders in `packages` that programs can import. */
+/** The folders in `packages` that have an `index.ts` and a bundle. */
 export const WORKSPACES = readdirSync(join(root, 'packages')).filter(
   name => manifestOf(name).private !== true,
 )
 
-/** The private workspaces that `conclave` contains. Its bundles have their code, and its tarballs have their files. */
+/** The private workspaces that `conclave` contains. Its bundles have their code. */
 export const CONTAINED = ['host', 'cli']
 
 export function manifestOf(name) {

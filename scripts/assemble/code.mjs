@@ -5,7 +5,10 @@ import { join, posix } from 'node:path'
 import { CONTAINED, manifestOf, releasedFiles, root, WORKSPACES } from '../workspaces.mjs'
 import { replaceSpecifiers, specifierOf, workspaceFile } from './specifiers.mjs'
 
-/** Conclave starts these modules by their paths, so no import leads to them. */
+/**
+ * Conclave starts these modules by their paths, so no import leads to them. Keep each path for one more release: a process
+ * that runs during an upgrade in place loads them from the new installation.
+ */
 const STARTED = [
   'client/dist/heartbeat/heartbeat-worker.js',
   'cluster/dist/bundle-node-thread.js',

@@ -146,7 +146,7 @@ const MANAGERS = [
 describe('from the real tarball', () => {
   const packer = new Project()
   let tarball: string
-  beforeAll(async () => void (tarball = await packer.pack('--no-parts')))
+  beforeAll(async () => void (tarball = await packer.pack()))
   afterAll(() => packer[Symbol.asyncDispose]())
 
   test('image - the tarball has each file of deploy', async () => {

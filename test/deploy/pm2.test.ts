@@ -74,7 +74,7 @@ test("pm2 - the guide's file gives its apps the same under pm2 and under the ins
     'jobs/worker.js': `${NOTE} setInterval(() => {}, 1000)`,
     'api.py': API,
   })
-  await project.install(await project.pack('--no-parts'))
+  await project.install(await project.pack())
 
   const compressed = join(project.folder, 'node_modules/conclave/lib/conclave/dist/program/daily.cjs.gz')
   const daily = gunzipSync(readFileSync(compressed)).toString()

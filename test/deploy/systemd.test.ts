@@ -23,7 +23,7 @@ test('systemd - the units run an ecosystem file without and with a hub, and acro
     '--global',
     '--prefix',
     machine.pathOf('/usr/local'),
-    await project.pack('--no-parts'),
+    await project.pack(),
   )
   machine.write({
     '/etc/systemd/system/conclave-program@.service': readText('deploy/programs/conclave-program@.service'),
@@ -76,7 +76,7 @@ test('systemd - the units run an ecosystem file without and with a hub, and acro
 test('systemd - --systemd installs programs and a hub, and explains what it cannot start', async () => {
   await using project = new Project()
   await using machine = new SystemdMachine(project.beside('machine'))
-  const tarball = await project.pack('--no-parts')
+  const tarball = await project.pack()
   await project.install('--global', '--prefix', machine.pathOf('/usr/local'), tarball)
   machine.write({
     '/srv/shop/ecosystem.config.js': appsOf('one'),
@@ -190,7 +190,7 @@ test('systemd - --systemd works beside the unit of 0.7.0, and for a user without
     '--global',
     '--prefix',
     machine.pathOf('/usr/local'),
-    await project.pack('--no-parts'),
+    await project.pack(),
   )
   const unit = readText('deploy/programs/conclave-program@.service')
   machine.write({
@@ -221,7 +221,7 @@ test('systemd - a unit boots the last good release while its link dangles', asyn
     '--global',
     '--prefix',
     machine.pathOf('/usr/local'),
-    await project.pack('--no-parts'),
+    await project.pack(),
   )
   machine.write({
     '/srv/shop/releases/v1/web.js': WEB,

@@ -73,7 +73,7 @@ let count = 0
 
 beforeAll(async () => {
   server = await EmbeddedServerProcess.start()
-  await project.install(await project.pack('--no-parts'), 'webpack@5.114.6', '@vercel/nft@1.11.36')
+  await project.install(await project.pack(), 'webpack@5.114.6', '@vercel/nft@1.11.36')
   project.write({
     'app.js': HUB_APPLICATION,
     'tasks.js': 'export const square = n => n * n',

@@ -36,7 +36,7 @@ function writePrograms(document: string, folder: string): void {
 
 beforeAll(async () => {
   // The documents tell the reader to install these two.
-  await installation.install(await installation.pack('--no-parts'), 'zod@4.7.4', '@opentelemetry/api@1.10.0')
+  await installation.install(await installation.pack(), 'zod@4.7.4', '@opentelemetry/api@1.10.0')
   writePrograms('packages/cluster/README.md', 'readme')
   writePrograms('packages/conclave/README.md', 'readme')
   const compilerOptions = {

@@ -15,7 +15,7 @@ const WITH_INSTALL_MS = 900_000
 
 const packer = new Project()
 let tarball: string
-beforeAll(async () => void (tarball = await packer.pack('--no-parts')), WITH_INSTALL_MS)
+beforeAll(async () => void (tarball = await packer.pack()), WITH_INSTALL_MS)
 afterAll(() => packer[Symbol.asyncDispose]())
 
 /** Copies an example, installs it, and gives it a server. */

@@ -12,7 +12,7 @@ const JARS = repositoryPaths().map(path => basename(path))
 
 test('jars - the second tarball has each license, and installs only the pinned jars without Maven', async () => {
   await using project = new Project()
-  const whole = await project.pack()
+  const whole = await project.pack({ withJars: true })
   await project.install('--ignore-scripts', whole, whole.replace(/conclave-(?=[^/]*$)/, '$&zookeeper-'))
   const installed = join(project.folder, 'node_modules/conclave-zookeeper')
   for (const jar of JARS) {

@@ -16,7 +16,7 @@ let tarball: string
 let registry: string
 
 beforeAll(async () => {
-  tarball = await tools.pack('--no-parts')
+  tarball = await tools.pack()
   await tools.install('--ignore-scripts', tarball, '@yarnpkg/cli-dist@4.19.0', 'pnpm@10.34.10', 'bun@1.5.0')
   registry = (await tools.run(['npm', 'config', 'get', 'registry']))[0]!
 }, 900_000)

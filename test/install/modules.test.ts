@@ -1,5 +1,5 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
-import { basename, dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { EmbeddedServerProcess } from '@conclave/testing'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { S3Server } from '../../bench/support/s3-server.ts'
@@ -13,7 +13,7 @@ const installed = join(project.folder, 'node_modules/conclave')
 let tarball: string
 
 beforeAll(async () => {
-  tarball = await project.pack('--no-parts')
+  tarball = await project.pack()
   // TypeScript 5 is the last version in which `module: commonjs` ignores the field `exports`.
   await project.install(tarball, 'typescript@5.9.3', '@types/node@20.19.43', '@opentelemetry/api@1.10.0')
   await project.install('--ignore-scripts', 'jest@30.5.2', '@nestjs/common@12.9.0', '@nestjs/core@12.9.0')
@@ -46,26 +46,20 @@ test('install - the package has its license, and those of the packages that it c
   expect(licenses).toMatch(/llhttp.*Copyright Fedor Indutny/)
 })
 
-/** Loads the modules as a 0.9.0 process does if it keeps running during an upgrade in place. */
-async function expectPathsOf090(user: Project, dist: string): Promise<void> {
-  user.write({
-    'old-paths.ts': 'export enum Loaded { Yes = 1 }',
-    'old-paths.js': `
-      const load = name => import('./node_modules/conclave/${dist}/' + name + '.js')
-      await load('api/modules/typescript-loader')
-      console.log((await import('./old-paths.ts')).Loaded.Yes)
-      const modules = await Promise.all(['api/cron', 's3/open-s3', 'lessons/lesson-tasks'].map(load))
+test('install - a process that runs during an upgrade in place finds the modules that it loads by path', async () => {
+  project.write({
+    'by-path.ts': 'export enum Loaded { Yes = 1 }',
+    'by-path.js': `
+      const load = name => import('./node_modules/conclave/lib/host/dist/' + name + '.js')
+      await load('modules/typescript-loader')
+      console.log((await import('./by-path.ts')).Loaded.Yes)
+      const modules = await Promise.all(['connect/cron', 's3/open-s3', 'lessons/lesson-tasks'].map(load))
       console.log(modules.flatMap(Object.keys).join(' '))`,
   })
-  expect(await user.run([process.execPath, 'old-paths.js'])).toEqual(['1', 'cron openS3 rest'])
+  expect(await project.run([process.execPath, 'by-path.js'])).toEqual(['1', 'cron openS3 rest'])
   const programs = ['crowd.js', 'evaluate.js', 'guard.js', 'lesson-instance.js', 'node-main.js']
-  expect(readdirSync(join(user.folder, 'node_modules/conclave', dist, 'program'))).toEqual(
-    expect.arrayContaining(programs),
-  )
-}
-
-test('install - a running 0.9.0 process finds the modules that it loads by path', () =>
-  expectPathsOf090(project, 'lib/conclave/dist'))
+  expect(readdirSync(join(installed, 'lib/conclave/dist/program'))).toEqual(expect.arrayContaining(programs))
+})
 
 test('install - the package has each module that it starts by name', () => {
   const folders = { Module: 'host/dist', Program: 'conclave/dist/program' }
@@ -181,50 +175,6 @@ test('install - the types of steps hold with TypeScript 5', async () => {
   expect(
     await project.run([process.execPath, 'node_modules/typescript/bin/tsc', ...flags, 'step-types.mts']),
   ).toEqual([])
-})
-
-test('install - programs that import the tarballs of the parts share their classes with conclave', async () => {
-  await using parts = new Project()
-  const whole = await parts.pack()
-  const others = readdirSync(dirname(whole)).filter(name => /^conclave-(?!zookeeper)[a-z]/.test(name))
-  await parts.install(
-    ...[...others, join('on-parts', basename(whole))].map(name => join(dirname(whole), name)),
-  )
-  parts.write({
-    'main.js': `
-      import { NoNodeError } from '@conclave/client'
-      import { connectCluster } from '@conclave/cluster'
-      import { startGateway } from '@conclave/gateway'
-      import { Lock } from '@conclave/recipes'
-      import { EmbeddedServerProcess } from '@conclave/testing'
-      import { ZooKeeper } from 'conclave'
-
-      const server = await EmbeddedServerProcess.start()
-      const zk = await ZooKeeper.connect(server.connectString)
-      await (await new Lock(zk, '/lock').acquire()).release()
-      console.log(await zk.getData('/missing').catch(error => error instanceof NoNodeError))
-      const cluster = await connectCluster({ connect: server.connectString })
-      const gateway = await startGateway(cluster, { port: 0 })
-      console.log((await fetch(new URL('/page.js', gateway.url))).status)
-      for (const each of [gateway, cluster, zk, server]) await each.close()`,
-  })
-  expect(await parts.run([process.execPath, 'main.js'])).toEqual(['true', '200'])
-
-  // The private packages have no tarballs, so this variant must contain their programs, modules and types.
-  expect(others.filter(name => /-(cli|host)-/.test(name))).toEqual([])
-  parts.write({
-    'a.txt': 'one',
-    'tasks.ts': 'export const shout = (path: string): string => path.toUpperCase()',
-    'types.mts': `import { startLocalCluster } from 'conclave'
-      // @ts-expect-error
-      await startLocalCluster({ nodes: 'two' })`,
-  })
-  expect(
-    await parts.run(['node_modules/.bin/conclave', 'run', './tasks.ts#shout', '--input', '*.txt']),
-  ).toEqual(['"A.TXT"'])
-  const flags = '--noEmit --strict --skipLibCheck --module nodenext --target es2022'.split(' ')
-  expect(await parts.run([process.execPath, tsc, ...flags, 'types.mts'])).toEqual([])
-  await expectPathsOf090(parts, 'dist')
 })
 
 test('install - Jest loads the package with its default settings, and its mocks reach handlers', async () => {

@@ -19,7 +19,7 @@ const CONCLAVE = [process.execPath, inProject('node_modules/conclave/bin/conclav
 
 beforeAll(async () => {
   cpSync(join(root, 'examples/nestjs'), project.folder, { recursive: true })
-  await project.install('--ignore-scripts', await project.pack('--no-parts'), 'socket.io-client@4.8.4')
+  await project.install('--ignore-scripts', await project.pack(), 'socket.io-client@4.8.4')
   await project.run(['npm', 'run', 'build'])
 }, 900_000)
 beforeEach(() => rmSync(inProject('data'), { recursive: true, force: true }))

@@ -40,7 +40,7 @@ describe.each(VERSIONS)('NestJS $nest', ({ nest, fastify, schedule, terminus, je
     const parts = ['common', 'core', 'platform-express', 'platform-socket.io', 'testing', 'websockets']
     await project.install(
       '--ignore-scripts',
-      await project.pack('--no-parts'),
+      await project.pack(),
       ...parts.map(name => `@nestjs/${name}@${nest}`),
       ...[`platform-fastify@${fastify}`, `schedule@${schedule}`, `terminus@${terminus}`].map(
         name => `@nestjs/${name}`,

@@ -2,7 +2,7 @@
 
 import { cpSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { afterAll, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { readText } from '../architecture/repository.ts'
 import { blockOf } from '../deploy/support/guides.ts'
 import { Project } from './project.ts'
@@ -11,10 +11,6 @@ import { commitClone, commitSources, gitInstallLine, runWith } from './toolchain
 /** TypeScript needs esbuild, whose install script npm 12 blocks. */
 const TASKS = { 'tasks.ts': 'export const size = (path: string): number => path.length' }
 const JOB = 'conclave run ./tasks.ts#size --input tasks.ts --nodes 1'
-
-const packer = new Project()
-let packing: Promise<string> | undefined
-afterAll(() => packer[Symbol.asyncDispose]())
 
 test.each(['own-service', 'getting-started', 'installing'])(
   'install - %s.md has the git command of the README',
@@ -27,7 +23,7 @@ for (const npm of ['npm-10', 'npm-11', 'npm-12'] as const)
   describe(`with ${npm}`, { tags: ['node-26', npm], timeout: 900_000 }, () => {
     test('install - the tarball runs a job, in a project and globally', async () => {
       await using project = new Project()
-      const tarball = await project.pack('--no-parts')
+      const tarball = await project.pack()
       project.write(TASKS)
       cpSync(tarball, join(project.folder, basename(tarball)))
       const script = `
@@ -37,15 +33,6 @@ for (const npm of ['npm-10', 'npm-11', 'npm-12'] as const)
         rm -r node_modules
         ../global/bin/${JOB}`
       expect((await runWith(npm, project, script)).slice(-2)).toEqual(['8', '8'])
-    })
-
-    test('install - the tarballs of the parts find each other', async () => {
-      await using project = new Project()
-      await (packing ??= packer.pack())
-      const script = `
-        ${blockOf('installing', 'conclave-[a-z]').replace('~/conclave/release', packer.beside('release'))}
-        node -e "import('@conclave/cluster').then(part => console.log(typeof part.joinCluster))"`
-      expect((await runWith(npm, project, script)).at(-1)).toBe('function')
     })
 
     // This costs a whole build, and ways.test.ts covers npm 12.

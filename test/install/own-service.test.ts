@@ -34,7 +34,7 @@ await app.listen`,
 const installed = new Project()
 beforeAll(async () => {
   cpSync(join(root, 'examples/shop'), installed.folder, { recursive: true })
-  await installed.install('--ignore-scripts', await installed.pack('--no-parts'))
+  await installed.install('--ignore-scripts', await installed.pack())
 }, 900_000)
 afterAll(() => installed[Symbol.asyncDispose]())
 

@@ -48,8 +48,9 @@ export class Project implements AsyncDisposable {
     return program.stdout.split('\n').slice(0, -1)
   }
 
-  /** Makes the tarballs in `beside('release')`, and returns the path of the one that contains everything. */
-  async pack(...options: string[]): Promise<string> {
+  /** Makes Conclave's tarball in `beside('release')`, and returns its path. `withJars` adds the tarball of ZooKeeper's jars. */
+  async pack({ withJars = false }: { readonly withJars?: boolean } = {}): Promise<string> {
+    const options = withJars ? [] : ['--no-jars']
     const script = join(root, 'scripts/pack.mjs')
     const packInto = (folder: string) => this.run([process.execPath, script, ...options, folder])
     const release = this.beside('release')

@@ -24,7 +24,7 @@ const locally = { command: 'node_modules/.bin/conclave', folder: 'node_modules/c
 
 const packer = new Project()
 let tarball: string
-beforeAll(async () => void (tarball = await packer.pack('--no-parts')))
+beforeAll(async () => void (tarball = await packer.pack()))
 afterAll(() => packer[Symbol.asyncDispose]())
 
 /** The paths are relative to the project. */

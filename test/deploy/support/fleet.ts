@@ -127,7 +127,7 @@ export class Fleet implements AsyncDisposable {
   /** Installs Conclave into the project, and starts the hubs and HAProxy. */
   async install({ replica = REPLICA, haproxy = HAPROXY } = {}): Promise<void> {
     const { project } = this
-    await project.install('--ignore-scripts', await project.pack('--no-parts'))
+    await project.install('--ignore-scripts', await project.pack())
     project.write({
       'app.js': readFileSync(replica, 'utf8'),
       'haproxy.cfg': haproxy,

@@ -66,7 +66,7 @@ export class Site implements AsyncDisposable {
 
   async boot(): Promise<void> {
     const { project } = this
-    const tarball = await project.pack()
+    const tarball = await project.pack({ withJars: true })
     const jars = tarball.replace(/conclave-(?=[^/]*$)/, '$&zookeeper-')
     const cache = project.beside('npm-cache')
     project.write({ 'package.json': MANIFEST })
