@@ -57,13 +57,9 @@ async function packJars() {
 
 function pack(folder) {
   mkdirSync(release, { recursive: true })
-  const { status } = spawnSync(
-    'npm',
-    ['pack', '--loglevel=error', '--pack-destination', release, folder],
-    {
-      stdio: ['ignore', 'ignore', 'inherit'],
-      shell: process.platform === 'win32',
-    },
-  )
+  const { status } = spawnSync('npm', ['pack', '--loglevel=error', '--pack-destination', release, folder], {
+    stdio: ['ignore', 'ignore', 'inherit'],
+    shell: process.platform === 'win32',
+  })
   if (status !== 0) throw new Error('npm pack failed: see above.')
 }

@@ -100,17 +100,11 @@ function prune(project) {
       const isSchema =
         symbol.kindOf(ReflectionKind.Namespace) ||
         (symbol.type?.package === 'zod' && symbol.type.name !== 'z.infer')
-      if (isSchema || symbol.isDeprecated()) remove(symbol)
+      if (isSchema) remove(symbol)
       else if (symbol.kindOf(ReflectionKind.Class) && symbol.name.endsWith('Error'))
         pruneError(symbol, remove)
     }
   }
-  for (const reflection of Object.values(project.reflections))
-    if (
-      reflection.kindOf(ReflectionKind.SomeMember | ReflectionKind.SomeSignature) &&
-      reflection.isDeprecated()
-    )
-      remove(reflection)
 }
 
 /** Replaces the names that TypeDoc makes up for well-known symbols and destructured parameters. */

@@ -62,7 +62,6 @@ const LAYERS = [
   'node/handlers',
   'node/leader',
   'node',
-  'deprecated.ts',
   'index.ts',
 ]
 

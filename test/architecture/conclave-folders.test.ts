@@ -28,7 +28,6 @@ const LAYERS = {
   cli: [
     'exit.ts',
     'interrupt.ts',
-    'deprecated.ts',
     'terminal',
     'input',
     'ecosystem',
@@ -43,7 +42,7 @@ const LAYERS = {
     'run.ts',
     'cached-program.ts',
   ],
-  conclave: ['adapters', 'deprecated', 'entries', 'index.ts', 'bin.ts'],
+  conclave: ['adapters', 'entries', 'index.ts', 'bin.ts'],
 }
 
 function filesOf(name: string) {

@@ -7,12 +7,7 @@ import { packages } from './repository.ts'
 const symbols = new Map(packages.map(({ folder }) => [folder, publicSymbolsOf(folder)]))
 const publicNames = new Set([...symbols.values()].flat().map(({ name }) => name))
 /** All classes and interfaces that others can extend. */
-const bases = new Map(
-  packages
-    .flatMap(({ folder }) => allSymbolsOf(folder))
-    .filter(({ source }) => !source.includes('/deprecated/moved/'))
-    .map(each => [each.name, each]),
-)
+const bases = new Map(packages.flatMap(({ folder }) => allSymbolsOf(folder)).map(each => [each.name, each]))
 
 /** Symbols without a comment. Remove a name when you document it. */
 const UNDOCUMENTED = new Set([

@@ -1,5 +1,6 @@
 import { EmbeddedServerProcess, eventually, freePort } from '@conclave/testing'
-import { READ_ACL, ServiceRegistry, ZooKeeper } from 'conclave'
+import { ServiceRegistry, ZooKeeper } from 'conclave'
+import { READ_ACL } from 'conclave/client'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { runConclave, startConclave } from '../support/conclave.ts'
 

@@ -246,8 +246,7 @@ test('export - only a whole export replaces a file, and an empty file is not imp
   onTestFinished(() => rmSync(folder, { recursive: true }))
   writeFileSync(`${folder}/old`, 'earlier', { mode: 0o640 })
   symlinkSync('old', `${folder}/link`)
-  const exportTo = (name: string, ...more: string[]) =>
-    conclaveZk(['export', '/test', '--output', `${folder}/${name}`, ...more])
+  const exportTo = (name: string) => conclaveZk(['export', '/test', '--output', `${folder}/${name}`])
   await zk.create('/test')
   await zk.create('/test/secret', null, { acl: [{ perms: 31, scheme: 'digest', id: 'a:b' }] })
   for (const name of ['link', 'new']) expect((await exportTo(name)).code).toBe(1)
@@ -256,8 +255,6 @@ test('export - only a whole export replaces a file, and an empty file is not imp
   await exportTo('link')
   expect(JSON.parse(readFileSync(`${folder}/old`, 'utf8'))).toMatchObject({ path: '/', counter: 1 })
   expect(statSync(`${folder}/old`).mode & 0o777).toBe(0o640)
-  await exportTo('new', '--no-counters')
-  expect(readFileSync(`${folder}/new`, 'utf8')).not.toContain('counter')
   expect(
     (await conclaveZk(['import', `${folder}/old`, '/test/copy', '--max-counter-gap', '0'])).stderr,
   ).toContain('below /test/copy will repeat numbers')

@@ -81,7 +81,7 @@ describe('monitoring', { tags: ['promtool'] }, () => {
       }, SLOWLY)
     const chart = await shell(
       `'${program('kubernetes', 'helm')}' template shop deploy/helm/conclave --show-only templates/autoscaling.yaml ` +
-        '--set image=shop:1,secrets.create=false,autoscaling.enabled=true,autoscaling.prometheus=any,autoscaling.job=shop,autoscaling.targetAgeSeconds=30',
+        '--set image=shop:1,secrets.create=false,autoscaling.enabled=true,autoscaling.prometheus=any,autoscaling.job=shop',
     )
     const scaling = () => query(chart.split('query: >-')[1]!)
     /** The query adds the two slots of the leader. */

@@ -19,12 +19,7 @@ const appsOf = (VERSION: string) =>
 test('systemd - the units run an ecosystem file without and with a hub, and across a reboot', async () => {
   await using project = new Project()
   await using machine = new SystemdMachine(project.beside('machine'))
-  await project.install(
-    '--global',
-    '--prefix',
-    machine.pathOf('/usr/local'),
-    await project.pack(),
-  )
+  await project.install('--global', '--prefix', machine.pathOf('/usr/local'), await project.pack())
   machine.write({
     '/etc/systemd/system/conclave-program@.service': readText('deploy/programs/conclave-program@.service'),
     '/etc/systemd/system/conclave-hub.service': readText('deploy/hub/conclave-hub.service'),
@@ -186,12 +181,7 @@ test('systemd - --systemd installs programs and a hub, and explains what it cann
 test('systemd - --systemd works beside the unit of 0.7.0, and for a user without a usable home', async () => {
   await using project = new Project()
   await using machine = new SystemdMachine(project.beside('machine'))
-  await project.install(
-    '--global',
-    '--prefix',
-    machine.pathOf('/usr/local'),
-    await project.pack(),
-  )
+  await project.install('--global', '--prefix', machine.pathOf('/usr/local'), await project.pack())
   const unit = readText('deploy/programs/conclave-program@.service')
   machine.write({
     '/etc/systemd/system/conclave-program@.service': unit.replace(/^StateDirectory.*\n/gm, ''),
@@ -217,12 +207,7 @@ test('systemd - --systemd works beside the unit of 0.7.0, and for a user without
 test('systemd - a unit boots the last good release while its link dangles', async () => {
   await using project = new Project()
   await using machine = new SystemdMachine(project.beside('machine'))
-  await project.install(
-    '--global',
-    '--prefix',
-    machine.pathOf('/usr/local'),
-    await project.pack(),
-  )
+  await project.install('--global', '--prefix', machine.pathOf('/usr/local'), await project.pack())
   machine.write({
     '/srv/shop/releases/v1/web.js': WEB,
     '/srv/shop/releases/v2/web.js': 'process.exit(3)',

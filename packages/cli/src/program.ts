@@ -47,7 +47,6 @@ import { tokensCommand } from './commands/tokens/command.ts'
 import { topCommand } from './commands/top/command.ts'
 import { upCommand } from './commands/up/command.ts'
 import { zkCommand } from './commands/zk/command.ts'
-import { addDeprecatedFlags } from './deprecated.ts'
 import { noticeRepeatedFlags } from './input/repeated-flags.ts'
 import { sayAt } from './terminal/output.ts'
 import { sentenceOf } from './terminal/report.ts'
@@ -144,7 +143,6 @@ export function makeProgram(): Command {
     if (changesProgram !== undefined)
       command.hook('preAction', (_, running) => followLocalAgent(running, changesProgram))
   }
-  addDeprecatedFlags(program)
   program.addCommand(completeCommand(), { hidden: true })
   for (const command of commandsBelow(program)) {
     command.copyInheritedSettings(command.parent!)

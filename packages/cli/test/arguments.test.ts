@@ -127,7 +127,6 @@ const INVALID: Readonly<Record<string, string>> = {
   '--listen': '65536',
   '--log': 'none/log',
   '--max': 'many',
-  '--max-attempts': '0',
   '--max-backoff': '0',
   '--max-body-size': 'large',
   '--max-counter-gap': '-1',

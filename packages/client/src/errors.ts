@@ -17,8 +17,6 @@ interface ErrorKind {
   readonly retryable?: boolean
 }
 
-const closedClusterErrors = new WeakSet<object>()
-
 /** The base of every error of a ZooKeeper request. */
 export class ZooKeeperError extends ConclaveError {
   override readonly name: string = 'ZooKeeperError'
@@ -37,16 +35,6 @@ export class ZooKeeperError extends ConclaveError {
     })
     this.operation = context.operation
     this.path = context.path
-  }
-
-  // A class has only one base, so this gives `closedClusterError` its second one.
-  static {
-    Object.defineProperty(this, Symbol.hasInstance, {
-      value(this: unknown, error: object): boolean {
-        if (closedClusterErrors.has(error)) return this === ClientClosedError || this === ZooKeeperError
-        return Function.prototype[Symbol.hasInstance].call(this, error)
-      },
-    })
   }
 }
 
@@ -82,14 +70,12 @@ export class ClientClosedError extends ZooKeeperError {
   }
 }
 
-/** Returns a `ClosedError` that is also an instance of `ClientClosedError`, which programs for 0.5.0 catch. @internal */
+/** Returns the error of a call on a closed cluster connection. @internal */
 export function closedClusterError(outcome?: Outcome, cluster?: string): ClosedError {
-  const error = new ClosedError(
+  return new ClosedError(
     `the connection to ${cluster === undefined ? 'the cluster' : `cluster ${cluster}`}`,
     outcome,
   )
-  closedClusterErrors.add(error)
-  return error
 }
 
 /** The caller's signal has aborted the call. `cause` is its reason. `outcome` is `unknown` if a write was sent. */

@@ -9,7 +9,6 @@ export { checkRetired, isRetired, withoutRetired, type RetiredOptions } from './
 export * from './clock.ts'
 export * from './deferred.ts'
 export { definedOf, type Defined } from './defined-of.ts'
-export * from './deprecated.ts'
 export * from './disk.ts'
 export * from './errors.ts'
 export * from './format-version.ts'

@@ -3,7 +3,6 @@ export type { CatalogInstance } from './catalog/catalog-instance.ts'
 export type { CatalogService, CatalogSnapshot, InstanceChange } from './catalog/catalog-machine.ts'
 export * from './catalog/service-catalog.ts'
 export { withQuorum } from './catalog/with-quorum.ts'
-export type { StrategyObject } from './deprecated.ts'
 export type {
   CatalogCheck,
   CheckDescription,

@@ -27,13 +27,7 @@ import { announceDeparture } from './departures.ts'
 import { HealthMonitor, type Health, type HealthOptions } from './health/health-monitor.ts'
 import { leaveOnClose, NOTICE_MS, type RegisterOptions } from './leave-on-close.ts'
 import { ReadyPeers } from './ready-peers.ts'
-import {
-  encodeInstance,
-  isInMaintenance,
-  withDefaults,
-  type InstanceFields,
-  type ServiceInstance,
-} from './service-instance.ts'
+import { encodeInstance, isInMaintenance, type ServiceInstance } from './service-instance.ts'
 import type { InstanceFormat } from './spring-record.ts'
 import { setStarting, startingAt } from './starting-instances.ts'
 
@@ -99,12 +93,7 @@ export class Registration<Payload = unknown> {
   #listsWhileStarting = false
 
   /** Use `ServiceRegistry.register` instead. */
-  constructor(zk: ZooKeeper, path: string, options: Registered<Payload>)
-  /** @deprecated Use `ServiceRegistry.register`. */
-  constructor(zk: ZooKeeper, path: string, instance: InstanceFields<Payload>)
-  constructor(zk: ZooKeeper, path: string, given: Registered<Payload> | InstanceFields<Payload>) {
-    const options: Registered<Payload> =
-      'instance' in given ? given : { instance: withDefaults(given), health: undefined }
+  constructor(zk: ZooKeeper, path: string, options: Registered<Payload>) {
     this.#zk = zk
     this.#path = path
     this.#hasProviders = options.hasProviders ?? true

@@ -40,16 +40,6 @@ export interface ServiceInstance<Payload = unknown> {
   readonly meta?: Readonly<Record<string, string>> | undefined
 }
 
-type Defaulted = 'sslPort' | 'tags' | 'zone' | 'weight'
-
-/** An instance that may lack the fields that have a default. */
-export type InstanceFields<Payload = unknown> = Omit<ServiceInstance<Payload>, Defaulted> &
-  Partial<Pick<ServiceInstance, Defaulted>>
-
-export function withDefaults<Payload>(instance: InstanceFields<Payload>): ServiceInstance<Payload> {
-  return { sslPort: null, tags: [], zone: null, weight: 1, ...instance }
-}
-
 /**
  * The fields that Apache Curator's `JsonInstanceSerializer` writes. Curator ignores unknown fields, so the optional ones do
  * not break Java programs.
@@ -81,10 +71,10 @@ type UncheckedRecord = Partial<Record<keyof InstanceRecord, unknown>>
 
 /** The data of an instance's znode. */
 export function encodeInstance(
-  instance: InstanceFields,
+  instance: ServiceInstance,
   { serviceType = 'DYNAMIC', isInMaintenance = false, format }: EncodingOptions = {},
 ): string {
-  const { sslPort, tags, zone, weight } = withDefaults(instance)
+  const { sslPort, tags, zone, weight } = instance
   const record: InstanceRecord = {
     name: instance.serviceName,
     id: instance.id,
@@ -113,13 +103,9 @@ export function encodeInstance(
  * Decodes the instance from the znode named `id`. Returns `undefined` for data of other programs, and if the
  * data describe an instance with another id.
  */
-export function decodeInstance(data: Uint8Array | null, id: string): ServiceInstance | undefined
-/** @deprecated Pass the name of the znode as `id`. Without it, an instance with any id is accepted. */
-export function decodeInstance(data: Uint8Array | null): ServiceInstance | undefined
-export function decodeInstance(data: Uint8Array | null, id?: string): ServiceInstance | undefined {
+export function decodeInstance(data: Uint8Array | null, id: string): ServiceInstance | undefined {
   const instance = toInstance(parseJson(data))
-  // `list.map(decodeInstance)` passes an index.
-  return typeof id !== 'string' || instance?.id === id ? instance : undefined
+  return instance?.id === id ? instance : undefined
 }
 
 /** Whether the data say that somebody other than the owner has taken the instance out of service. */

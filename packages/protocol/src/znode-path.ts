@@ -1,5 +1,4 @@
 import { UsageError } from '@conclave/core'
-import { sequenceAfter } from './deprecated.ts'
 
 const EMPTY_PATH = 'a path must not be empty'
 
@@ -60,16 +59,11 @@ export function childPath(parent: string, name: string): string {
   return parent === '/' ? `/${name}` : `${parent}/${name}`
 }
 
-/** @deprecated Omit `prefix`. With it, the number must follow the last `prefix` in the name. */
-export function sequenceOf(name: string, prefix: string): number | undefined
 /**
  * Returns the sequence number (a signed 32-bit value) at the end of a name, or `undefined` if there is none. A
  * hyphen is a sign only after another separator: `lock--2147483647` is negative, `lock-2147483647` is positive.
  */
-export function sequenceOf(name: string): number | undefined
-export function sequenceOf(name: string, prefix?: string): number | undefined {
-  // `names.map(sequenceOf)` passes an index.
-  if (typeof prefix === 'string') return sequenceAfter(name, prefix)
+export function sequenceOf(name: string): number | undefined {
   const digits = /(?<=^|[-_])-(?:\d{9}|[1-9]\d{9})$|\d{10}$/.exec(name)?.[0]
   const sequence = Number(digits)
   return sequence === (sequence | 0) ? sequence : undefined

@@ -1,5 +1,4 @@
 import type { TransactionOp } from '@conclave/client'
-import type { DeprecatedLeaseMembers } from './deprecated.ts'
 
 /**
  * An exclusive right that ends when the holder can no longer prove it. Stop when `signal` aborts. Pass `fencingToken` to
@@ -7,7 +6,7 @@ import type { DeprecatedLeaseMembers } from './deprecated.ts'
  *
  * `await using lease = await lock.acquire()` releases the lease at the end of the block.
  */
-export interface Lease extends AsyncDisposable, DeprecatedLeaseMembers {
+export interface Lease extends AsyncDisposable {
   /**
    * Grows with every holder. It is the zxid of the write that gave the right to this holder. After a restore on other servers,
    * an offset is added, and the token exceeds 2^53.

@@ -1,6 +1,5 @@
 import { checkOptions, nodeDisk, silentLogger, type Disk, type OptionNames } from '@conclave/core'
 import { baseName, type Acl, type Stat } from '@conclave/protocol'
-import type { DeprecatedPastZnodeMembers } from './deprecated.ts'
 import type { ServerState } from './server-state.ts'
 import { DataFolder } from './storage/data-folder.ts'
 import { recoverAt } from './storage/recovery.ts'
@@ -13,7 +12,7 @@ export interface PastTreeOptions {
 }
 
 /** One znode of an earlier tree. */
-export interface PastZnode extends DeprecatedPastZnodeMembers {
+export interface PastZnode {
   readonly data: Buffer | null
   readonly acl: readonly Acl[]
   readonly stat: Stat
@@ -42,16 +41,12 @@ export class PastTree {
     const znode = tree.get(path)
     if (znode === undefined) return undefined
     const data = tree.dataOf(znode)
-    const { version, mzxid, mtimeMs } = znode
     const children = Array.from(znode.children ?? [], baseName)
     return {
       data: data === null ? null : Buffer.from(data),
       acl: znode.acl.acl,
       stat: statOf(znode),
       children,
-      version,
-      mzxid,
-      mtimeMs,
     }
   }
 }

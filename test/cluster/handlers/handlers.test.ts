@@ -7,10 +7,10 @@ import {
   UnrecoverableError,
   type Cluster,
   type Handlers,
-  type NodeReport,
   type QueueWorker,
   type WorkOptions,
 } from 'conclave'
+import { type NodeReport } from 'conclave/cluster'
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
 import { TaskCluster } from '../support/task-cluster.ts'
 

@@ -3,14 +3,8 @@ import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { eventually, TemporaryFolder } from '@conclave/testing'
-import {
-  connectCluster,
-  joinCluster,
-  type BackupInfo,
-  type Cluster,
-  type QueuedTask,
-  type QueueStats,
-} from 'conclave'
+import { connectCluster, joinCluster, type Cluster, type QueuedTask, type QueueStats } from 'conclave'
+import { type BackupInfo } from 'conclave/cluster'
 import { expect, test } from 'vitest'
 import { apacheZooKeeper, embeddedServer } from '../../support/engines.ts'
 import { BIN } from '../../support/conclave.ts'

@@ -1,4 +1,5 @@
-import { RetryLaterError, type HandlerContext, type RetryLaterOptions } from 'conclave'
+import { RetryLaterError, type HandlerContext } from 'conclave'
+import { type RetryLaterOptions } from 'conclave/cluster'
 import { testCluster, type TestCluster } from 'conclave/testing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { TaskCluster } from '../support/task-cluster.ts'

@@ -1,16 +1,7 @@
 // Each method of the API, with arguments that work.
 
-import {
-  Barrier,
-  Counter,
-  DoubleBarrier,
-  LeaderElection,
-  Lock,
-  ReadWriteLock,
-  Semaphore,
-  SharedValue,
-  type Cluster,
-} from 'conclave'
+import { Barrier, Counter, LeaderElection, Lock, ReadWriteLock, Semaphore, type Cluster } from 'conclave'
+import { DoubleBarrier, SharedValue } from 'conclave/recipes'
 
 const NEVER = '0 0 29 2 *'
 const HOUR = { delayMs: 3_600_000 }

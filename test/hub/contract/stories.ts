@@ -2,16 +2,7 @@
 
 import { createServer } from 'node:http'
 import { aborted } from 'node:util'
-import {
-  Config,
-  Counter,
-  GroupMembership,
-  LeaderElection,
-  Lock,
-  StoredJob,
-  TtlLocks,
-  type Cluster,
-} from 'conclave'
+import { Config, Counter, GroupMembership, LeaderElection, Lock, TtlLocks, type Cluster } from 'conclave'
 import { answerOf } from './answer.ts'
 import type { Stage } from './probes.ts'
 
@@ -289,16 +280,16 @@ export const STORIES: readonly Story[] = [
     ['AbortError', 5],
   ],
   [
-    'a failed submission leaves no job, and its id is free for a StoredJob',
+    'a failed submission leaves no job, and its id is free again',
     async ({ cluster }) => {
       const options = { jobId: 'failed-upload' }
       return answersOf(
         () => cluster.submit('echo', [1, 2n], options).catch(error => error.name),
         () => cluster.job(options.jobId).catch(error => error.name),
-        async () => (await cluster.submit('echo', [1], options)) instanceof StoredJob,
+        async () => (await cluster.submit('echo', [1], options)).id,
       )
     },
-    ['JobInputError', 'JobNotFoundError', true],
+    ['JobInputError', 'JobNotFoundError', 'failed-upload'],
   ],
   [
     'a closing service answers its open request, which adds a task, and the next instance leads',

@@ -9,7 +9,7 @@ import { formatLine } from './znode-line.ts'
 
 /** The options of `exportTree`. */
 export interface ExportOptions extends RequestOptions {
-  /** Whether parents keep the counters of their sequential children. Releases before 0.5.0 cannot import them. Default `true`. */
+  /** Whether parents keep the counters of their sequential children. Default `true`. */
   readonly counters?: boolean | undefined
 }
 

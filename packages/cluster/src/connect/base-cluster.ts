@@ -49,7 +49,6 @@ import { awaitCall } from '../run/thread/batch-waits.ts'
 
 const SUBMIT_RULES: Rules<SubmitOptions> = {
   ...JOB_RULES,
-  maxAttempts: UNCHECKED,
   jobId: UNCHECKED,
   budgetBytes: UNCHECKED,
   signal: SIGNAL,
@@ -243,10 +242,10 @@ export abstract class BaseCluster<Tasks> {
 /** Throws `UsageError`. */
 export function specificationOf(task: string, options: SubmitOptions): JobSpecification {
   checkByRules('submit', options, SUBMIT_RULES)
-  const { jobId, budgetBytes: _budget, signal: _signal, maxAttempts, ...jobOptions } = options
+  const { jobId, budgetBytes: _budget, signal: _signal, ...jobOptions } = options
   checkTaskName(task)
   if (jobId !== undefined) checkJobId(jobId)
-  return { task, ...resolveJobOptions({ ...jobOptions, attempts: jobOptions.attempts ?? maxAttempts }) }
+  return { task, ...resolveJobOptions(jobOptions) }
 }
 
 export function submittedJobOf(jobId: string, { taskCount, state, submittedAtMs }: JobRecord): SubmittedJob {

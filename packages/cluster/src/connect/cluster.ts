@@ -21,8 +21,6 @@ import type { AnyTaskModule, TaskInput, TaskName, TaskOutput } from '../base/tas
 import type { ValueEncoding } from '../base/tasks/value-encoding.ts'
 
 export interface SubmitOptions extends Optional<JobOptions> {
-  /** @deprecated Use `attempts`. */
-  readonly maxAttempts?: number | undefined
   /**
    * The id of the job, and its idempotency key: if a job with this id exists, `submit` returns that job and reads no
    * inputs. So a program can safely retry a submission with an unknown outcome. Default: a random id.

@@ -45,8 +45,6 @@ export interface JobRecord extends JobOptions {
   readonly parentId?: string | undefined
   /** Present if a handler has mapped over a handler of its own worker. The handlers of other queues do not run the job. */
   readonly handlerQueue?: string | undefined
-  /** @deprecated Use `attempts`. */
-  readonly maxAttempts: number
 }
 
 /** How a job ended: its task counts, and the size of its results. */
@@ -78,9 +76,9 @@ export interface JobFailure {
 
 type StoredRecord = JobRecord & Partial<Pick<JobFailure, 'isDamaged'>>
 
-export function encodeJobRecord(record: Omit<StoredRecord, 'maxAttempts'>): Buffer {
+export function encodeJobRecord(record: StoredRecord): Buffer {
   const format = record.encoding === 'rich' ? RecordFormat.richValues : RecordFormat.plain
-  return encodeRecord({ ...toStored(record), maxAttempts: undefined }, format)
+  return encodeRecord(toStored(record), format)
 }
 
 /** Throws `CorruptJobError` and `NewerFormatError`, whose messages contain `path`. */
@@ -101,13 +99,14 @@ function decodeStored(data: Uint8Array | null, path: string): StoredRecord {
   const value = fromFormat1(decodeRecord(data, path))
   if (value === undefined) throw new CorruptJobError(path, 'its record is not JSON, or has been changed')
   if (!isJobRecord(value)) throw new CorruptJobError(path, "its record is another program's")
-  return { ...fromStored(value), maxAttempts: value.attempts }
+  return fromStored(value)
 }
 
 /** Format version 1 has `maxAttempts` instead of `attempts`, and allows numbers beyond the safe integers. */
 function fromFormat1(value: unknown): unknown {
-  if (!isRecord(value) || 'attempts' in value || typeof value['maxAttempts'] !== 'number') return value
-  return { ...value, attempts: Math.min(value['maxAttempts'], Number.MAX_SAFE_INTEGER) }
+  if (!isRecord(value) || typeof value['maxAttempts'] !== 'number') return value
+  const { maxAttempts, ...record } = value
+  return { attempts: Math.min(maxAttempts, Number.MAX_SAFE_INTEGER), ...record }
 }
 
 const STATES: readonly unknown[] = [

@@ -3,7 +3,7 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { connect as connectSocket } from 'node:net'
-import { ClientClosedError, shutdownOf } from '@conclave/client'
+import { shutdownOf } from '@conclave/client'
 import { ClosedError, deferred } from '@conclave/core'
 import { ServiceRegistry } from '@conclave/discovery'
 import { Config, LeaderElection, Lock } from '@conclave/recipes'
@@ -286,7 +286,7 @@ test('close - cuts an upgraded connection after drainTimeoutMs', async () => {
   expect(a.http.listening).toBe(false)
 })
 
-test('close - later calls reject with an error of both classes', async () => {
+test('close - later calls reject with ClosedError', async () => {
   const cluster = await (await serviceScene()).connect()
   await cluster.close()
   const calls = [
@@ -296,7 +296,7 @@ test('close - later calls reject with an error of both classes', async () => {
     cluster.queue('a').work(() => {}),
   ]
   for (const error of await Promise.all(calls.map(call => call.catch(each => each))))
-    expect([error instanceof ClosedError, error instanceof ClientClosedError]).toEqual([true, true])
+    expect(error).toBeInstanceOf(ClosedError)
 })
 
 test('close - a running task reaches the only replica, although its port is closed and others miss it', async () => {

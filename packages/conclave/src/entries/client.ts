@@ -98,4 +98,3 @@ export {
 } from '@conclave/client'
 export { type ClientConfig, readClientConfig } from '@conclave/host/base/client-config'
 export { ZooKeeper } from '@conclave/host/connect/connect'
-export * from '../deprecated/client.ts'

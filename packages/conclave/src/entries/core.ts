@@ -53,7 +53,3 @@ export {
   UsageError,
   withFields,
 } from '@conclave/core'
-// The package `core` has deprecated copies of these names. Each name must have one value in all entry points.
-export { findZooKeeper, type ZooKeeperInstallation } from '@conclave/server'
-export { DEBIAN_CLASS_PATH } from '../deprecated/server.ts'
-export * from '../deprecated/core.ts'

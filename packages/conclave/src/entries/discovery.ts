@@ -67,10 +67,8 @@ export {
   type ShardServeOptions,
   sticky,
   type StrategyFunction,
-  type StrategyObject,
   tcpCheck,
   timeToLive,
   type TimeToLive,
   weighted,
 } from '@conclave/discovery'
-export * from '../deprecated/discovery.ts'

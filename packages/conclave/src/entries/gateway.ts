@@ -95,4 +95,3 @@ export {
 export { startGateway } from '@conclave/host/connect/gateway'
 export { lessons } from '@conclave/host/lessons/lessons'
 export { nodeControls } from '@conclave/host/local-cluster/node-controls'
-export * from '../deprecated/gateway.ts'

@@ -104,4 +104,3 @@ export {
   whoAmI,
   WhoAmIResponse,
 } from '@conclave/protocol'
-export * from '../deprecated/protocol.ts'

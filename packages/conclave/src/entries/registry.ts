@@ -5,4 +5,3 @@ export {
   RegistryServer,
   serveRegistry,
 } from '@conclave/registry'
-export * from '../deprecated/registry.ts'

@@ -36,4 +36,3 @@ export {
   type ZooKeeperInstallation,
 } from '@conclave/server'
 export { defaultDataFolder, EmbeddedEngine, EmbeddedServerError } from '@conclave/launcher'
-export * from '../deprecated/server.ts'

@@ -62,4 +62,3 @@ export {
   type TestCluster,
   type TestClusterOptions,
 } from '@conclave/host/test-cluster/test-cluster'
-export * from '../deprecated/testing.ts'

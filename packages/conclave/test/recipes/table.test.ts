@@ -1,7 +1,5 @@
 import { LeaderElection, Lock, lockAll, ReadWriteLock } from '@conclave/recipes'
 import { expect, test } from 'vitest'
-import * as oldDiscovery from '../../src/deprecated/discovery.ts'
-import * as oldRecipes from '../../src/deprecated/recipes.ts'
 import * as discovery from '../../src/entries/discovery.ts'
 import * as recipes from '../../src/entries/recipes.ts'
 import { DISCOVERY_ROWS, LOCAL_TO_DISCOVERY } from './discovery-rows.ts'
@@ -23,7 +21,6 @@ test('the table - has a row for every public method and function', async () => {
   const { read, write } = new ReadWriteLock(scene.zk, '/a')
   const exported = Object.entries<unknown>({ ...recipes, ...discovery }).flatMap(([name, value]) => {
     if (typeof value !== 'function' || value.prototype instanceof Error) return []
-    if (name in oldRecipes || name in oldDiscovery) return []
     return /^[a-z]/.test(name) ? [name] : [...methodsOf(name, value), ...methodsOf(name, value.prototype)]
   })
   const returned = [

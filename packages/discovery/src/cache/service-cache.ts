@@ -1,9 +1,7 @@
-import type { ZooKeeper } from '@conclave/client'
 import { TypedEmitter } from '@conclave/core'
 import { lend, type WaitOptions } from '@conclave/recipes'
 import { encodeInstance, type ServiceInstance } from '../service-instance.ts'
 import type { InstanceSource } from './instance-source.ts'
-import { WatchedInstances } from './watched-instances.ts'
 
 /** The changes of the instances of a service. */
 export interface ServiceCacheEvents {
@@ -37,11 +35,8 @@ export class ServiceCache {
   readonly #instances = new Map<string, ServiceInstance>()
 
   /** Use `ServiceRegistry.instances` instead. */
-  constructor(source: InstanceSource)
-  /** @deprecated Use `ServiceRegistry.instances`. */
-  constructor(zk: ZooKeeper, path: string)
-  constructor(...parameters: [InstanceSource] | [ZooKeeper, string]) {
-    this.#source = parameters.length === 2 ? new WatchedInstances(...parameters) : parameters[0]
+  constructor(source: InstanceSource) {
+    this.#source = source
     originals.set(this, this.#instances)
   }
 

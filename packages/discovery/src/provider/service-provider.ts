@@ -1,15 +1,7 @@
-import {
-  checkOptions,
-  codeOf,
-  nodePlatform,
-  UsageError,
-  type OptionNames,
-  type Platform,
-} from '@conclave/core'
+import { checkOptions, codeOf, UsageError, type OptionNames, type Platform } from '@conclave/core'
 import { lend, type CachedZnode, type NodeCache, type WaitOptions } from '@conclave/recipes'
-import { originalInstances, ServiceCache, type ServiceCacheOptions } from '../cache/service-cache.ts'
+import { originalInstances, type ServiceCache, type ServiceCacheOptions } from '../cache/service-cache.ts'
 import { decodeDepartures } from '../departures.ts'
-import { borrowedCache, type InstanceList } from '../deprecated.ts'
 import { isUnreachable } from '../fetch-failure.ts'
 import type { ServiceInstance } from '../service-instance.ts'
 import { FailureMemory } from './failure-memory.ts'
@@ -17,7 +9,7 @@ import { LossGuard } from './loss-guard.ts'
 import { membersOf } from './request-options.ts'
 import { fetchFromService, type RequestContext } from './service-fetch.ts'
 import { ServiceRequest, type Sender, type ServiceRequestInit } from './service-request.ts'
-import { applyStrategy, roundRobin, trust, type ProviderStrategy } from './strategies.ts'
+import { applyStrategy, roundRobin, type ProviderStrategy } from './strategies.ts'
 
 export interface ServiceProviderOptions extends ServiceCacheOptions {
   /** Default `roundRobin()`. */
@@ -40,7 +32,6 @@ export interface PickOptions {
   readonly except?: ReadonlySet<string> | undefined
 }
 
-type Cache = Pick<ServiceCache, 'current' | 'on' | 'start' | 'close'>
 type OptionsWithPlatform = ServiceProviderOptions & {
   readonly platform: Pick<Platform, 'clock' | 'random'>
   /** The znode of the service, which names the instances that have left on purpose. @internal */
@@ -48,7 +39,6 @@ type OptionsWithPlatform = ServiceProviderOptions & {
   /** The instances that a closing connection keeps for its running tasks. @internal */
   readonly draining?: (() => readonly ServiceInstance[]) | undefined
 }
-type Parts = [serviceName: string, cache: Cache, options: OptionsWithPlatform]
 
 const PICK_OPTIONS: OptionNames<PickOptions> = { key: true, except: true }
 
@@ -71,7 +61,7 @@ export let requestContextOf: (provider: ServiceProvider) => RequestContext
 export class ServiceProvider {
   readonly #serviceName: string
   readonly #platform: Pick<Platform, 'clock' | 'random'>
-  readonly #cache: Cache
+  readonly #cache: ServiceCache
   readonly #strategy: ProviderStrategy
   readonly #tags: readonly string[]
   readonly #sender: Sender
@@ -79,18 +69,10 @@ export class ServiceProvider {
   readonly #guard: LossGuard
   readonly #service: NodeCache | undefined
   readonly #draining: OptionsWithPlatform['draining']
-  #isStarted: boolean
+  #isStarted = false
 
   /** Use `ServiceRegistry.provider` instead. The provider starts and closes the cache. */
-  constructor(serviceName: string, cache: ServiceCache, options: OptionsWithPlatform)
-  /** @deprecated Use `ServiceRegistry.provider`. This provider needs no `start`, and leaves the cache to the caller. */
-  constructor(cache: InstanceList, options?: ServiceProviderOptions)
-  constructor(...parameters: Parts | [InstanceList, (ServiceProviderOptions | undefined)?]) {
-    const isDeprecated = typeof parameters[0] !== 'string'
-    const [serviceName, cache, options] = isDeprecated
-      ? borrowedParts(...(parameters as [InstanceList, ServiceProviderOptions?]))
-      : (parameters as Parts)
-    this.#isStarted = isDeprecated
+  constructor(serviceName: string, cache: ServiceCache, options: OptionsWithPlatform) {
     this.#serviceName = serviceName
     this.#platform = options.platform
     this.#cache = cache
@@ -140,7 +122,7 @@ export class ServiceProvider {
   }
 
   get #known(): readonly ServiceInstance[] {
-    const listed = this.#cache instanceof ServiceCache ? originalInstances(this.#cache) : this.#cache.current
+    const listed = originalInstances(this.#cache)
     return this.#guard.guard(listed, this.#nowMs())
   }
 
@@ -221,7 +203,7 @@ export class ServiceProvider {
 
   /** The instances of a borrowed list belong to the caller. */
   #lend(instance: ServiceInstance): ServiceInstance {
-    return this.#cache instanceof ServiceCache ? lend(instance) : instance
+    return lend(instance)
   }
 
   #nowMs(): number {
@@ -233,15 +215,4 @@ export class ServiceProvider {
 function withoutNeedlessFallbacks(instances: readonly ServiceInstance[]): readonly ServiceInstance[] {
   const ready = instances.filter(({ isFallback }) => !isFallback)
   return ready.length > 0 ? ready : instances
-}
-
-/** Translates the arguments of the deprecated constructor. */
-function borrowedParts(list: InstanceList, options: ServiceProviderOptions = {}): Parts {
-  const given = options.strategy ?? roundRobin()
-  const strategy: ProviderStrategy = instances => applyStrategy(given, instances)
-  return [
-    'the service',
-    borrowedCache(list),
-    { ...options, strategy: trust(strategy), platform: nodePlatform },
-  ]
 }

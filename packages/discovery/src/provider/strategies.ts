@@ -1,6 +1,5 @@
-import { nodeRandom, UsageError, type Random } from '@conclave/core'
+import { UsageError, type Random } from '@conclave/core'
 import { lend } from '@conclave/recipes'
-import type { StrategyObject } from '../deprecated.ts'
 import type { ServiceInstance } from '../service-instance.ts'
 
 /** What a strategy may use apart from the instances. */
@@ -17,34 +16,27 @@ export type StrategyFunction = (
 ) => ServiceInstance | undefined
 
 /** What a provider accepts as its strategy. */
-export type ProviderStrategy = StrategyFunction | StrategyObject
+export type ProviderStrategy = StrategyFunction
 
-type BuiltInStrategy = StrategyFunction & StrategyObject
-
-const trusted = new WeakSet<ProviderStrategy>()
-
-/** The deprecated `pick` gets no context. */
-const NO_CONTEXT: PickContext = { key: undefined, random: nodeRandom }
+const trusted = new WeakSet<StrategyFunction>()
 
 /** Chooses the instances in turn. The first one is random, so that many clients do not all begin with the same instance. */
-export function roundRobin(): BuiltInStrategy {
+export function roundRobin(): StrategyFunction {
   let lastId: string | undefined
-  let turn = 0
-  const choose: StrategyFunction = (instances, { random }) => {
+  return trust((instances, { random }) => {
     const chosen = lastId === undefined ? anyOf(instances, random) : nextAfter(lastId, instances)
     lastId = chosen?.id ?? lastId
     return chosen
-  }
-  return withPick(choose, instances => instances[turn++ % Math.max(1, instances.length)])
+  })
 }
 
 /** Chooses a random instance. `random` replaces the random numbers of the provider's platform. */
-export function randomly(random?: Random): BuiltInStrategy {
-  return withPick((instances, context) => anyOf(instances, random ?? context.random))
+export function randomly(random?: Random): StrategyFunction {
+  return trust((instances, context) => anyOf(instances, random ?? context.random))
 }
 
 /** Chooses a random instance. One with weight 2 is chosen twice as often as one with weight 1. */
-export function weighted(): BuiltInStrategy {
+export function weighted(): StrategyFunction {
   return leastBy(({ weight }, { random }) => waitingTime(random.float(), weight))
 }
 
@@ -52,7 +44,7 @@ export function weighted(): BuiltInStrategy {
  * Chooses the same instance for the same `key`, in all programs. When an instance comes or goes, only its own
  * share of the keys moves. Respects weights.
  */
-export function consistentHash(): BuiltInStrategy {
+export function consistentHash(): StrategyFunction {
   return leastBy(({ id, weight }, { key }) => {
     if (key === undefined) throw new UsageError("consistentHash() needs a key: pick({ key: 'user-7' })")
     return waitingTime(hash(`${key}/${id}`), weight)
@@ -60,59 +52,39 @@ export function consistentHash(): BuiltInStrategy {
 }
 
 /** Keeps one instance as long as it can be used. Then `inner` chooses another. Default `randomly()`. */
-export function sticky(inner: ProviderStrategy = randomly()): BuiltInStrategy {
+export function sticky(inner: StrategyFunction = randomly()): StrategyFunction {
   let chosenId: string | undefined
-  const choose = (
-    instances: readonly ServiceInstance[],
-    context?: PickContext,
-  ): ServiceInstance | undefined => {
+  return trust((instances, context) => {
     const chosen = instances.find(({ id }) => id === chosenId) ?? applyStrategy(inner, instances, context)
     chosenId = chosen?.id
     return chosen
-  }
-  return withPick(choose, instances => choose(instances))
+  })
 }
 
 /** Lets `inner` choose among the instances in this zone, or among all if the zone has none. */
-export function sameZoneFirst(zone: string, inner: ProviderStrategy = roundRobin()): BuiltInStrategy {
-  return withPick((instances, context) => {
+export function sameZoneFirst(zone: string, inner: StrategyFunction = roundRobin()): StrategyFunction {
+  return trust((instances, context) => {
     const near = instances.filter(instance => instance.zone === zone)
     return applyStrategy(inner, near.length > 0 ? near : instances, context)
   })
 }
 
-/** Calls a strategy of either form. Without a context, it prefers the deprecated `pick`. */
+/** Calls a strategy. A user's strategy gets copies of the instances, because it may modify them. */
 export function applyStrategy(
-  strategy: ProviderStrategy,
+  strategy: StrategyFunction,
   instances: readonly ServiceInstance[],
-  context?: PickContext,
+  context: PickContext,
 ): ServiceInstance | undefined {
-  if (context === undefined || trusted.has(strategy)) return call(strategy, instances, context)
+  if (trusted.has(strategy)) return strategy(instances, context)
   const copies = instances.map(lend)
-  const chosen = call(strategy, [...copies], context)
+  const chosen = strategy([...copies], context)
   return chosen && (instances[copies.indexOf(chosen)] ?? chosen)
 }
 
 /** Marks a strategy that needs no copies of the instances. */
-export function trust<Strategy extends ProviderStrategy>(strategy: Strategy): Strategy {
+function trust(strategy: StrategyFunction): StrategyFunction {
   trusted.add(strategy)
   return strategy
-}
-
-function call(
-  strategy: ProviderStrategy,
-  instances: readonly ServiceInstance[],
-  context: PickContext | undefined,
-): ServiceInstance | undefined {
-  if (typeof strategy === 'function' && context !== undefined) return strategy(instances, context)
-  return 'pick' in strategy ? strategy.pick(instances) : strategy(instances, NO_CONTEXT)
-}
-
-function withPick(
-  choose: StrategyFunction,
-  pick: StrategyObject['pick'] = instances => choose(instances, NO_CONTEXT),
-): BuiltInStrategy {
-  return trust(Object.assign(choose, { pick }))
 }
 
 function anyOf(instances: readonly ServiceInstance[], random: Random): ServiceInstance | undefined {
@@ -130,8 +102,8 @@ function nextAfter(id: string, instances: readonly ServiceInstance[]): ServiceIn
   return next ?? first
 }
 
-function leastBy(valueOf: (instance: ServiceInstance, context: PickContext) => number): BuiltInStrategy {
-  return withPick((instances, context) => {
+function leastBy(valueOf: (instance: ServiceInstance, context: PickContext) => number): StrategyFunction {
+  return trust((instances, context) => {
     let least: ServiceInstance | undefined
     let leastValue = Infinity
     for (const instance of instances) {

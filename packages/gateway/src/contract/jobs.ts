@@ -98,7 +98,6 @@ export const JobDetails = z
     leader: z.string().optional().describe('The only node that may lead a job with a fixed leader.'),
     parentId: z.string().optional().describe('The queued task that has started the job with `map`.'),
     handlerQueue: z.string().optional().describe('The only queue whose handlers run this job of a `map`.'),
-    maxAttempts: Count.meta({ deprecated: true, description: 'Use `attempts`.' }),
   })
   .meta({ id: 'Job' })
 export type JobDetails = z.infer<typeof JobDetails>

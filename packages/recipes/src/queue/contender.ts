@@ -12,7 +12,6 @@ import {
 import { Backoff, codeOf, deferred, MachineRunner } from '@conclave/core'
 import { baseName, childPath, SHORT_LEASE_MS } from '@conclave/protocol'
 import { awaitBriefly, awaitCleanUp } from '../clean-up.ts'
-import { DEPRECATED_LEASE_MEMBERS, notifyLateListeners } from '../deprecated.ts'
 import { LeaseEndedError } from '../errors.ts'
 import { ensureContainer } from '../ensure-container.ts'
 import { historyFor, newFencingToken, prefetchTokenOffset } from '../fencing-tokens.ts'
@@ -392,7 +391,6 @@ export class Contender {
       isHeld: () => this.#isHeld(),
       release,
       [Symbol.asyncDispose]: release,
-      ...DEPRECATED_LEASE_MEMBERS,
     }
     holders.set(lease, this)
     historyFor(this.#zk, this.#queue.path)?.onGranted(this.#queue.path, lease)
@@ -403,9 +401,7 @@ export class Contender {
     if (this.#endReason !== undefined) return false
     // The timer of the lease can be late.
     this.#wake()
-    if (this.#endReason === undefined) return true
-    notifyLateListeners(this.#signal)
-    return false
+    return this.#endReason === undefined
   }
 
   #pathOf(name: string): string {

@@ -43,15 +43,12 @@ const SIGNS = { added: '+', removed: '-', changed: '!' } as const
 
 /** Operations that copy and compare whole trees. */
 export const transferOperations: readonly Operation[] = [
-  operation<{ readonly output?: string; readonly counters?: boolean }>({
+  operation<{ readonly output?: string }>({
     name: 'export',
     description: 'export a subtree as JSON lines, excluding ephemeral znodes',
     args: '[path]',
-    options: [
-      ['-o, --output <file>', 'write to a file', checkOutput],
-      ['--no-counters', 'omit sequence counters, so that releases before 0.5.0 can import the file'],
-    ],
-    async run(session, [path = '/'], { output, counters }) {
+    options: [['-o, --output <file>', 'write to a file', checkOutput]],
+    async run(session, [path = '/'], { output }) {
       const { zk, signal } = session
       if ((await zk.exists(checkPath(path), { signal })) === null) {
         throw new NoNodeError({ operation: 'export', path })
@@ -60,7 +57,7 @@ export const transferOperations: readonly Operation[] = [
       let written = 0
       try {
         await holdStores(session, path)
-        for await (const line of exportTree(zk, path, { counters, signal })) {
+        for await (const line of exportTree(zk, path, { signal })) {
           await out.write(line.trimEnd())
           written++
         }

@@ -84,7 +84,6 @@ describe('job record', () => {
     state: 'submitted',
     taskCount: 3,
     attempts: 3,
-    maxAttempts: 3,
     retentionMs: 1000,
     inputBytes: 12,
     submittedAtMs: 5,
