@@ -21,7 +21,7 @@ export async function measureMachines(rounds: number, shortLease: boolean): Prom
     return console.log('Machines: only root can create the namespaces that act as hosts.')
   provide('haproxy')
   await using site = new ThreeMachines(REPLICAS, {
-    CONNECT_OPTIONS: JSON.stringify({ defaults: '0.10', shortLease }),
+    CONNECT_OPTIONS: JSON.stringify({ shortLease }),
   })
   console.log(shortLease ? 'With the short lease:' : 'With the session timeout:')
   await site.start()

@@ -8,7 +8,7 @@ import { connectCluster, Lock, NotLeaderError, reachableAddress } from 'conclave
 
 const options = JSON.parse(process.env['CONNECT_OPTIONS'] ?? '{}') as object
 const cluster = await connectCluster({ closeOnSignal: true, ...options })
-const service = cluster.service('shop', { preferReachable: true })
+const service = cluster.service('shop')
 const shards = service.shards(16, () => undefined)
 const queue = cluster.queue('q')
 
@@ -74,4 +74,4 @@ const server = createServer((request, response) => {
   )
 })
 await service.register(server.listen(Number(process.env['PORT']), await reachableAddress(cluster.zk)))
-await Promise.all([shards.serve({ preferReachable: true }), service.lead(undefined, { preferReady: true })])
+await Promise.all([shards.serve(), service.lead()])

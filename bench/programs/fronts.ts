@@ -34,7 +34,7 @@ export async function startConclave(connect: string): Promise<Front> {
   const [port, site] = [await freePort(), new Site()]
   const bin = join(THIS_BUILD, 'packages/conclave/bin/conclave.js')
   const shared = ['--connect', connect, '--name', 'web']
-  const options = `-n ${COPIES} --listen ${port} --check http://127.0.0.1:$PORT/ --rollback`.split(' ')
+  const options = `-n ${COPIES} --listen ${port} --check http://127.0.0.1:$PORT/`.split(' ')
   const up = new TestProcess(
     process.execPath,
     [bin, 'up', ...shared, ...options, '--', process.execPath, 'app.cjs'],

@@ -5,14 +5,14 @@ import { EmbeddedServerProcess } from '@conclave/testing'
 import type { CallTurn, Load } from './caller.ts'
 import type { ProtocolName } from './protocol.ts'
 
-/** The clients without a prefix use `transport: 'http'`. */
+/** The clients with the prefix `builtin-` use `transport: 'fetch'`. */
 export const CLIENTS = {
   fetch: 'http',
   fetchLeader: 'http',
   fetchOwner: 'http',
-  'default-fetch': 'http',
-  'default-fetchLeader': 'http',
-  'default-fetchOwner': 'http',
+  'builtin-fetch': 'http',
+  'builtin-fetchLeader': 'http',
+  'builtin-fetchOwner': 'http',
   'global-fetch': 'http',
   undici: 'http',
   grpc: 'grpc',

@@ -42,7 +42,7 @@ async function senderOf(require: NodeJS.Require, origin: string, client: string)
     }
     return async init => (await request(origin, init)).body
   }
-  const transport = client.startsWith('default-') ? 'fetch' : 'http'
+  const transport = client.startsWith('builtin-') ? 'fetch' : 'http'
   const service = (await connectCluster()).service('bench', { transport })
   let calls = 0
   if (client.endsWith('fetchLeader')) return init => service.fetchLeader('/', init)

@@ -29,7 +29,7 @@ const WARM_UP_SEARCHES = 5_000
 /** wrk counts whole seconds, and drops the requests that are open at the end. */
 const SEARCH_SECONDS = 2
 const PAIRS: readonly (readonly [Client, Client])[] = [
-  ['default-fetch', 'global-fetch'],
+  ['builtin-fetch', 'global-fetch'],
   ...(['global-fetch', 'undici', 'grpc', 'moleculer'] as const).map(peer => ['fetch', peer] as const),
   ['fetchLeader', 'grpc'],
   ['fetchOwner', 'grpc'],
@@ -40,7 +40,7 @@ const options = readArguments('npm run bench -- services', {
   only: new Choice(['many', 'one', 'large', 'search'] as const),
   clients: new Choice(
     names,
-    names.filter(name => !/^default-fetch./.test(name)),
+    names.filter(name => !/^builtin-fetch./.test(name)),
   ),
   /** A major version from `scripts/programs.mjs`. Default: this Node.js. */
   node: '',

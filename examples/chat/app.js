@@ -6,7 +6,7 @@ import { Server } from 'socket.io'
 
 const page = readFileSync(new URL('index.html', import.meta.url))
 const server = createServer((_, response) => response.setHeader('content-type', 'text/html').end(page))
-const cluster = await connectCluster({ defaults: '0.10', closeOnSignal: true })
+const cluster = await connectCluster({ closeOnSignal: true })
 
 // Allow only WebSockets, because long polling would need sticky sessions.
 const io = new Server(server, { transports: ['websocket'] })

@@ -12,7 +12,7 @@ const CLAIM = `INSERT INTO shards VALUES ($1, $2) ON CONFLICT (shard) DO UPDATE 
 const SAVE = `INSERT INTO counters SELECT shard, $3, $4 FROM shards WHERE shard = $1 AND token = $2 FOR SHARE
   ON CONFLICT (shard, key) DO UPDATE SET count = GREATEST(counters.count, $4)`
 
-const cluster = await connectCluster({ defaults: '0.10', closeOnSignal: true })
+const cluster = await connectCluster({ closeOnSignal: true })
 const counters = cluster.service('counters')
 const shards = counters.shards(256, async ({ shard, fencingToken }) => {
   // Claim first and read second, so that no earlier owner can write after the read.

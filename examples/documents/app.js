@@ -31,7 +31,7 @@ async function load({ shard, fencingToken }) {
   return rooms
 }
 
-const cluster = await connectCluster({ defaults: '0.10', closeOnSignal: true })
+const cluster = await connectCluster({ closeOnSignal: true })
 const documents = cluster.service('documents')
 const shards = documents.shards(64, load, {
   unload: ({ state }) => state.forEach(({ doc }) => doc.destroy()),

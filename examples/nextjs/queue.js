@@ -5,7 +5,7 @@ const CONNECTION = Symbol.for('example.cluster')
 
 export async function mailQueue() {
   const connect = process.env.CONCLAVE_CONNECT ?? 'embedded:./data'
-  globalThis[CONNECTION] ??= connectCluster({ defaults: '0.10', connect }).catch(error => {
+  globalThis[CONNECTION] ??= connectCluster({ connect }).catch(error => {
     // The next request tries again.
     delete globalThis[CONNECTION]
     throw error

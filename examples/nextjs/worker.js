@@ -1,7 +1,6 @@
 import { connectCluster } from 'conclave'
 
 const cluster = await connectCluster({
-  defaults: '0.10',
   connect: process.env.CONCLAVE_CONNECT ?? 'embedded:./data',
 })
 await cluster.queue('mails').work({ send: ({ to }) => console.log(`sending to ${to}`) }, { concurrency: 20 })

@@ -9,7 +9,6 @@ const POLL_MS = 200
 const DEDUP_MS = 3_600_000
 
 const cluster = await connectCluster({
-  defaults: '0.10',
   connect: process.env.CONCLAVE_CONNECT ?? 'embedded:./data',
 })
 const orders = cluster.queue('orders')

@@ -1,7 +1,6 @@
 import { connectCluster } from 'conclave'
 
 const cluster = await connectCluster({
-  defaults: '0.10',
   connect: process.env.CONCLAVE_CONNECT ?? 'embedded:./data',
 })
 await cluster.queue('orders').work({ ship: ({ item }) => console.log(`shipping ${item}`) })

@@ -7,6 +7,6 @@ async function countWords(input, { signal }) {
   return response.json()
 }
 
-const cluster = await connectCluster({ defaults: '0.10' })
+const cluster = await connectCluster()
 await cluster.queue('texts').work({ countWords }, { concurrency: 4 })
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => void cluster.close())

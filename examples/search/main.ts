@@ -133,7 +133,7 @@ async function main(options: Options): Promise<void> {
       tasks: new URL('./tasks.js', import.meta.url),
       signal,
     })
-    await using cluster = await connectCluster<Tasks>({ defaults: '0.10', connect: local.connect, signal })
+    await using cluster = await connectCluster<Tasks>({ connect: local.connect, signal })
     await announceLeader(cluster, options.nodes, startedMs)
     if (options.exit) return await runSearch(cluster, search)
     await using experiments = lessons()
@@ -177,7 +177,7 @@ async function runSearch(cluster: ClusterClient<Tasks>, search: Search): Promise
 /** The nodes belong to another process, so this process may die. */
 async function searchOn(connect: string, search: Search): Promise<void> {
   const { signal } = interrupted
-  await using cluster = await connectCluster<Tasks>({ defaults: '0.10', connect, signal })
+  await using cluster = await connectCluster<Tasks>({ connect, signal })
   const task = await cluster.queue('searches').add('search', search, { signal })
   console.log('The search goes on even if this process dies. To get its report then:')
   console.log(`  npm run conclave -- queues result ${task.id} --connect '${connect}'`)

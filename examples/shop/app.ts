@@ -6,7 +6,7 @@ import { z } from 'zod'
 const SHARDS = [['green tea', 'coffee'], ['teapot'], ['black tea', 'mug']]
 type Search = { Params: { word: string; shard?: string } }
 
-const cluster = await connectCluster({ defaults: '0.10', closeOnSignal: true })
+const cluster = await connectCluster({ closeOnSignal: true })
 const shop = cluster.service('shop')
 const audit = cluster.queue('audit')
 const settings = await cluster.config('shop', { schema: z.object({ maxHits: z.int().min(1) }) }).watch()

@@ -1,7 +1,7 @@
 // client.ts
 import { connectCluster } from 'conclave'
 
-const cluster = await connectCluster({ defaults: '0.10' })
+const cluster = await connectCluster()
 const shop = cluster.service('shop')
 console.log(await (await shop.fetch('/search/tea', { method: 'POST' })).text())
 for (const { response, error } of await shop.fetchAll('/version'))

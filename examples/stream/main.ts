@@ -10,7 +10,6 @@ import { connect } from '../servers.ts'
 
 const [folder = '.'] = process.argv.slice(2)
 const node = await joinCluster({
-  defaults: '0.10',
   connect,
   closeOnSignal: true,
   partitions: { count: 4, run: countLines },
