@@ -81,12 +81,14 @@ test('server - the environment chooses the format', async () => {
 
 test('dashboard - the log contains its address, but no token', async () => {
   await using _ = await joinCluster({ connect })
-  const command = start(['dashboard', '--log-format', 'json'], { CONCLAVE_DASHBOARD_TOKEN: 'very-secret' })
+  const command = start(['dashboard', '--log-format', 'json'], {
+    CONCLAVE_DASHBOARD_TOKEN: 'Jq7xT2mWv9KpL4zRb8NcY5hD',
+  })
   await eventually(() => command.stderr.includes('The dashboard is at'))
   expect(await entriesOf(command)).toContainEqual(
     expect.objectContaining({ url: expect.stringMatching(/^http:/) }),
   )
-  expect(command.stderr).not.toContain('very-secret')
+  expect(command.stderr).not.toContain('Jq7xT2mWv9KpL4zRb8NcY5hD')
 })
 
 test.each([

@@ -450,7 +450,7 @@ test('page - it keeps the last state without a gateway, and connects again', opt
 
 test('page - without a token, it says how to get in', options, async () => {
   await using connection = await connectCluster({ connect: engine() })
-  await using gateway = await startGateway(connection, { tokens: { read: 'secret' } })
+  await using gateway = await startGateway(connection, { tokens: { read: 'Hn5cR8tYw2LqZ7vKx4MbP9dS' } })
   await using other = await browser.newPage()
   await other.goto(gateway.url)
   await other.getByText('this gateway needs a token').waitFor()

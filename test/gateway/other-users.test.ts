@@ -68,6 +68,7 @@ async function printed(by: TestProcess, pattern: RegExp): Promise<string> {
   return pattern.exec(by.stdout + by.stderr)![1]!
 }
 
+const [READ, WRITE] = ['Hn5cR8tYw2LqZ7vKx4MbP9dS', 'Jq7xT2mWv9KpL4zRb8NcY5hD']
 const ALLOWED = [200, 204]
 const READS = [200, 403]
 const REFUSED = [401, 401]
@@ -100,16 +101,16 @@ describe('startGateway', () => {
   })
 
   test.each([
-    { tokens: { read: 'r' }, expected: { none: REFUSED, r: READS, w: REFUSED } },
-    { tokens: { write: 'w' }, expected: { none: REFUSED, r: REFUSED, w: ALLOWED } },
-    { tokens: { read: 'r', write: '' }, expected: { none: REFUSED, r: READS, w: REFUSED } },
-    { tokens: { read: 'r', write: 'w' }, expected: { none: REFUSED, r: READS, w: ALLOWED } },
-    { tokens: { read: 'r' }, admitOwner: true, expected: { none: ALLOWED, r: READS, w: REFUSED } },
-    { tokens: { write: 'w' }, readOnly: true, expected: { none: REFUSED, r: REFUSED, w: READS } },
+    { tokens: { read: READ }, expected: { none: REFUSED, r: READS, w: REFUSED } },
+    { tokens: { write: WRITE }, expected: { none: REFUSED, r: REFUSED, w: ALLOWED } },
+    { tokens: { read: READ, write: '' }, expected: { none: REFUSED, r: READS, w: REFUSED } },
+    { tokens: { read: READ, write: WRITE }, expected: { none: REFUSED, r: READS, w: ALLOWED } },
+    { tokens: { read: READ }, admitOwner: true, expected: { none: ALLOWED, r: READS, w: REFUSED } },
+    { tokens: { write: WRITE }, readOnly: true, expected: { none: REFUSED, r: REFUSED, w: READS } },
     { admitOwner: false, expected: { none: REFUSED, r: REFUSED, w: REFUSED } },
   ])('half set - %j', async ({ expected, ...options }) => {
     await using gateway = await startGateway(cluster, options)
-    const [none, r, w] = await Promise.all([undefined, 'r', 'w'].map(t => readAndWrite(gateway.url, t)))
+    const [none, r, w] = await Promise.all([undefined, READ, WRITE].map(t => readAndWrite(gateway.url, t)))
     expect({ none, r, w }).toEqual(expected)
   })
 
@@ -119,7 +120,7 @@ describe('startGateway', () => {
   })
 
   test('browser - the address with the token sets a cookie that works, whatever the token contains', async () => {
-    await using gateway = await startGateway(cluster, { tokens: { write: 'a+b/c= ;%41' } })
+    await using gateway = await startGateway(cluster, { tokens: { write: `${WRITE}a+b/c= ;%41` } })
     const [cookie] = (await fetch(gateway.urlWithToken, { redirect: 'manual' })).headers.getSetCookie()
     const answer = await fetch(`${gateway.url}/api/v1/access`, {
       headers: { cookie: cookie!.split(';')[0]! },
@@ -135,12 +136,12 @@ describe('commands', () => {
     const data = join(folder.path, 'data')
     onTestFinished(() => new EmbeddedEngine(data).stop())
     const args = [BIN, 'up', '--nodes', '1', '--slots', '1', '--tasks', tasks, '--data-dir', data]
-    const up = start(args, { CONCLAVE_DASHBOARD_TOKEN: 'the-secret' })
+    const up = start(args, { CONCLAVE_DASHBOARD_TOKEN: WRITE })
     const url = await printed(up, ADDRESS)
     expect(await readAndWrite(url)).toEqual(ALLOWED)
     expect(await asOtherUser(readAndWrite, url)).toEqual(REFUSED)
-    expect(await asOtherUser(readAndWrite, url, 'the-secret')).toEqual(ALLOWED)
-    expect(up.stderr).not.toContain('the-secret')
+    expect(await asOtherUser(readAndWrite, url, WRITE)).toEqual(ALLOWED)
+    expect(up.stderr).not.toContain(WRITE)
 
     const nodePid = Number(await printed(up, /is up \(pid (\d+)/))
     const { pid } = JSON.parse(readFileSync(join(data, 'conclave-server.json'), 'utf8')) as { pid: number }
@@ -154,6 +155,13 @@ describe('commands', () => {
     const links = listenersOf(nodePid)
     expect(links).toEqual([expect.stringMatching(/^127\.0\.0\.1:/)])
     expect(await asOtherUser(tryLink, links[0]!)).toBe('refused')
+  })
+
+  test('up - refuses a weak token before it starts anything', async () => {
+    const args = [BIN, 'up', '--connect', server.connectString, '--', process.execPath, '-p', '"started"']
+    const up = start(args, { CONCLAVE_DASHBOARD_TOKEN: 'abc' })
+    expect((await up.ended).code).toBe(2)
+    expect([up.stdout, up.stderr]).toEqual(['', expect.stringContaining('the write token is weak')])
   })
 
   test('dashboard - a terminal shows the token for other users, and a log does not', asRoot, async () => {
@@ -173,9 +181,9 @@ describe('commands', () => {
 
   test('dashboard - with only a read token, writes need the token that it prints', async () => {
     const args = [BIN, 'dashboard', '--connect', server.connectString]
-    const url = await printed(start(args, { CONCLAVE_DASHBOARD_READ_TOKEN: 'r' }), ADDRESS)
+    const url = await printed(start(args, { CONCLAVE_DASHBOARD_READ_TOKEN: READ }), ADDRESS)
     expect(await readAndWrite(url)).toEqual(REFUSED)
-    expect(await readAndWrite(url, 'r')).toEqual(READS)
+    expect(await readAndWrite(url, READ)).toEqual(READS)
     expect(await readAndWrite(url, new URL(url).searchParams.get('token')!)).toEqual(ALLOWED)
   })
 

@@ -224,19 +224,9 @@ test.each([
   [{ write: 'abc' }, 'the write token is weak'],
   [{ read: 'abc', write: TOKENS.ada.token }, 'the read token is weak'],
   [{ read: TOKENS.ada.token, write: TOKENS.ada.token }, 'the read token equals the write token'],
-])(
-  'tokens - weak or equal ones cause a warning, and an error beside a file: case %#',
-  async (tokens, problem) => {
-    const logger = new KeptLog()
-    await (await startGateway(scene.cluster, { tokens, logger })).close()
-    expect(logger.entries).toEqual([{ level: 'warn', message: expect.stringContaining(problem) }])
-    using warning = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
-    await (await startGateway(scene.cluster, { tokens })).close()
-    expect(warning).toHaveBeenCalledWith(expect.stringContaining(problem), 'ConclaveWarning')
-    const tokensFile = writeTokens(scene.path('empty.json'), [])
-    await expect(startGateway(scene.cluster, { tokens, tokensFile })).rejects.toThrow(problem)
-  },
-)
+])('tokens - weak or equal ones are refused: case %#', async (tokens, problem) => {
+  await expect(startGateway(scene.cluster, { tokens })).rejects.toThrow(problem)
+})
 
 test('tokens - a token of the file must differ from the write token', async () => {
   const options = { tokens: { write: TOKENS.monitor.token }, tokensFile: scene.path('tokens.json') }

@@ -36,7 +36,7 @@ test('hub - each option that cannot work warns once, and the others do not', asy
     scene.connect({ connect: `embedded:${join(folder, 'direct')}`, outageMs: 9, logger })
   expect(await namesOf(direct)).toEqual(['outageMs'])
   const agent = { connect: scene.url, nodes: 0, command: ['true'], store: folder }
-  expect(await namesOf(async logger => (await startAgent({ ...agent, logger })).close())).toEqual(['store'])
+  await expect(startAgent(agent)).rejects.toThrow('the option store has no effect on an agent')
 })
 
 test('hub - a node says once that it never leads, but only to a program that asks', async () => {
@@ -44,6 +44,7 @@ test('hub - a node says once that it never leads, but only to a program that ask
   for (const ask of [node => node.on('role', () => {}), node => node.role]) {
     const { messages, logger } = warnings()
     const node = await scene.join({ logger })
+    expect(() => node.on('leader', () => {})).toThrow("a node has no event 'leader'")
     expect(messages).toEqual([])
     ask(node)
     ask(node)

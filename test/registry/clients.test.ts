@@ -14,7 +14,9 @@ const { Eureka } = createRequire(import.meta.url)('eureka-js-client')
 
 describeEachEngine('registry with real clients', fixture => {
   test('eureka-js-client - with a token it registers, finds others, comes back after a removal, and leaves', async () => {
-    const served = await serve(fixture.connectString, [], { CONCLAVE_REGISTRY_TOKEN: 'secret' })
+    const served = await serve(fixture.connectString, [], {
+      CONCLAVE_REGISTRY_TOKEN: 'Jq7xT2mWv9KpL4zRb8NcY5hD',
+    })
     const zk = await fixture.connect()
     const registry = new ServiceRegistry(zk, '/services')
     const db = await registry.register({ serviceName: 'db', address: '127.0.0.1', port: 5432 })
@@ -28,7 +30,9 @@ describeEachEngine('registry with real clients', fixture => {
         dataCenterInfo: { name: 'MyOwn' },
       },
       eureka: {
-        serviceUrls: { default: [`http://conclave:secret@${served.eureka}/eureka/v2/apps/`] },
+        serviceUrls: {
+          default: [`http://conclave:Jq7xT2mWv9KpL4zRb8NcY5hD@${served.eureka}/eureka/v2/apps/`],
+        },
         fetchMetadata: false,
         heartbeatInterval: 200,
         registryFetchInterval: 200,

@@ -6,7 +6,7 @@ import { program } from '../support/programs.ts'
 /** Registers a service, and prints the ids that the agent then lists. */
 const REGISTER = `
 const [agent, ID] = process.argv.slice(1)
-const send = (path, options) => fetch('http://' + agent + ':8500/v1/agent/' + path + '?token=secret', options)
+const send = (path, options) => fetch('http://' + agent + ':8500/v1/agent/' + path + '?token=Jq7xT2mWv9KpL4zRb8NcY5hD', options)
 await send('service/register', { method: 'PUT', body: JSON.stringify({ Name: 'web', ID }) })
 console.log(Object.keys(await (await send('services')).json()).join())
 `
@@ -29,7 +29,7 @@ test.each(['0.0.0.0', '::'])(
       '--json',
     ]
     const server = hosts.start(0, [...CONCLAVE, 'services', 'serve', ...flags], {
-      env: { CONCLAVE_REGISTRY_TOKEN: 'secret' },
+      env: { CONCLAVE_REGISTRY_TOKEN: 'Jq7xT2mWv9KpL4zRb8NcY5hD' },
     })
     await using _stop = { [Symbol.asyncDispose]: async () => void (await server.kill()) }
     await server.line(line => line.startsWith('{') || undefined)

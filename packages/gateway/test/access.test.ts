@@ -6,6 +6,7 @@ import { RateLimit } from '../src/http/rate-limit.ts'
 import { authorize, mayReadData, needsToken } from '../src/http/scopes.ts'
 
 const HOST = 'localhost:7400'
+const [READ, WRITE] = ['Hn5cR8tYw2LqZ7vKx4MbP9dS', 'Jq7xT2mWv9KpL4zRb8NcY5hD']
 
 /** The status of the refusal, or 200. */
 async function check(
@@ -53,23 +54,23 @@ describe('the owner, without a token', () => {
 })
 
 describe('with tokens', () => {
-  const tokens = { read: 'r', write: 'w' }
+  const tokens = { read: READ, write: WRITE }
   test.each([
     [{}, 'read', 401],
-    [{ authorization: 'Bearer r' }, 'read', 200],
-    [{ authorization: 'Bearer r' }, 'write', 403],
-    [{ authorization: 'bearer w' }, 'write', 200],
+    [{ authorization: `Bearer ${READ}` }, 'read', 200],
+    [{ authorization: `Bearer ${READ}` }, 'write', 403],
+    [{ authorization: `bearer ${WRITE}` }, 'write', 200],
     [{ authorization: 'Bearer x' }, 'read', 401],
-    [{ authorization: 'NoBearer w' }, 'read', 401],
-    [{ cookie: 'a=b; conclave_token=w' }, 'write', 200],
-    [{ cookie: 'conclave_token=w', origin: 'https://evil.example' }, 'write', 403],
+    [{ authorization: `NoBearer ${WRITE}` }, 'read', 401],
+    [{ cookie: `a=b; conclave_token=${WRITE}` }, 'write', 200],
+    [{ cookie: `conclave_token=${WRITE}`, origin: 'https://evil.example' }, 'write', 403],
   ] as const)('access - headers %j may %s: %i', async (headers, needed, status) => {
     expect(await check(tokens, { host: 'cluster.example', ...headers }, needed)).toBe(status)
   })
 })
 
 test('access - an empty cookie does not match an empty token', async () => {
-  expect(await check({ read: 'r', write: '' }, { host: HOST, cookie: 'conclave_token=' })).toBe(401)
+  expect(await check({ read: READ, write: '' }, { host: HOST, cookie: 'conclave_token=' })).toBe(401)
 })
 
 const ONLY_ADDS = "this token may only add tasks to 'mails', 'bills'"

@@ -19,15 +19,16 @@ test('access - without a token, other users may look up services but not change 
 })
 
 test('access - with tokens, every request needs one, also from the owner', async () => {
-  const { eureka } = await serving({ tokens: { read: 'r', write: 'w:x' } })
+  const tokens = { read: 'Hn5cR8tYw2LqZ7vKx4MbP9dS', write: 'Jq7xT2mWv9KpL4zRb8NcY5hD:x' }
+  const { eureka } = await serving({ tokens })
   const statuses = async (headers: Record<string, string>) => [
     (await eureka('GET', 'apps', undefined, headers)).status,
     (await eureka('POST', 'apps/WEB', BODY, headers)).status,
   ]
   expect(await statuses({})).toEqual([401, 401])
   expect(await statuses(basic('wrong'))).toEqual([401, 401])
-  expect(await statuses({ authorization: 'Bearer r' })).toEqual([200, 403])
-  expect(await statuses(basic('w:x'))).toEqual([200, 204])
+  expect(await statuses({ authorization: `Bearer ${tokens.read}` })).toEqual([200, 403])
+  expect(await statuses(basic(tokens.write))).toEqual([200, 204])
 })
 
 test('access - pages of other sites get nothing', async () => {

@@ -9,7 +9,7 @@ import { describeEachEngine } from '../../support/engines.ts'
 import { program } from '../../support/programs.ts'
 import { run, serveConsul, webServer, type ConsulApi } from './support.ts'
 
-const TOKEN = 'w'.repeat(32)
+const TOKEN = 'Jq7xT2mWv9KpL4zRb8NcY5hD'
 
 function consulCommand({ address }: ConsulApi, ...args: string[]) {
   return run(program('consul'), args, { env: { CONSUL_HTTP_ADDR: address, CHECKPOINT_DISABLE: '1' } })

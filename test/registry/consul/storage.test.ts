@@ -7,7 +7,7 @@ import { expect, test } from 'vitest'
 import { program } from '../../support/programs.ts'
 import { run, serveConsul, type ConsulApi } from './support.ts'
 
-const TOKEN = 'w'.repeat(32)
+const TOKEN = 'Jq7xT2mWv9KpL4zRb8NcY5hD'
 
 /** No update checks, no traces, and no look-ups of cloud metadata, which a database driver in Vault makes at its start. */
 const OFFLINE = {

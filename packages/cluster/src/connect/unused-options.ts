@@ -1,7 +1,7 @@
 // The same program runs with and without a hub. So an option that cannot work is no error, but a warning.
 
 import { isHubUrl } from '@conclave/client'
-import { warnOnce, type Logger } from '@conclave/core'
+import { UsageError, warnOnce } from '@conclave/core'
 import type { ResolvedConnection } from './options.ts'
 
 const LEADS = 'the hub always leads'
@@ -39,11 +39,12 @@ export function warnOfUnused(
       warnOnce(`the option ${name} has no effect ${route} a hub: ${reason}`, logger)
 }
 
-export function warnOfUnusedByAgent(options: object, logger: Logger): void {
-  for (const name of UNUSED_BY_AGENT.filter(each => isWanted(options, each)))
-    warnOnce(
+/** Throws `UsageError`, because these options work on neither route. */
+export function refuseUnusedByAgent(options: object): void {
+  const name = UNUSED_BY_AGENT.find(each => isWanted(options, each))
+  if (name !== undefined)
+    throw new UsageError(
       `the option ${name} has no effect on an agent: pass it in the program that its replicas run`,
-      logger,
     )
 }
 

@@ -7,6 +7,7 @@ import {
   orAborted,
   serveProbes,
   TypedEmitter,
+  UsageError,
   warnOnce,
   silentLogger,
   warnAloud,
@@ -167,8 +168,8 @@ export class MemberNode<Tasks, Kind extends Membership<Tasks>> implements Cluste
   }
 
   on(name: 'role', listener: (change: RoleChange) => void): () => void {
-    if (name === 'role') this.#warnOfFixedRole()
-    else warnOnce(`a node has no event '${String(name)}'; it has only role`, this.#options.logger)
+    if (name !== 'role') throw new UsageError(`a node has no event '${String(name)}'; it has only role`)
+    this.#warnOfFixedRole()
     return this.#events.on(name, listener)
   }
 

@@ -291,6 +291,7 @@ describe('replay - errors', () => {
     ['the name of a step must be', ({ step }) => step(never)],
     ["the step 'a' needs a function", ({ step }) => step('a', Promise.resolve())],
     ['it must be json or rich', ({ step }) => step('a', never, { encoding: 'xml' })],
+    ["step has no option 'tries'", ({ step }) => step('a', never, { encoding: 'rich', tries: 2 })],
     ['cannot be the name of a task', ({ spawn }) => spawn('a')],
     ["'never', because no task module exports it", ({ spawn }) => spawn('a', never)],
     ['spawn takes no dedupKey', ({ spawn }) => spawn('a', 'work', 1, { dedupKey: 'k' })],

@@ -130,25 +130,15 @@ test('tokens - the audit has a name for each client without an entry', async () 
 test.each([
   [{ tokens: { wirte: 'a' } }, "tokens has no option 'wirte'"],
   [{ tokensFile: 1 }, 'tokensFile must be a path'],
-  [{ tokens: { read: 'abc' }, tls: {} }, 'the read token is weak'],
-  [
-    { tokens: { read: ADA.token, write: ADA.token }, tokensFile: 'a' },
-    'the read token equals the write token',
-  ],
+  [{ tokens: { read: 'abc' } }, 'the read token is weak'],
+  [{ tokens: { write: 'abc' } }, 'the write token is weak: it has fewer than 24 characters'],
+  [{ tokens: { write: 'a', read: 'a' } }, 'the read token equals the write token'],
+  [{ tokens: { read: ADA.token, write: ADA.token } }, 'the read token equals the write token'],
   [{ tls: { certFile: 'a' } }, 'tls needs the paths'],
   [{ tls: { keyFile: 'a' } }, 'tls needs the paths'],
   [{ tls: { cert: 'a' } }, "tls has no option 'cert'"],
 ])('access - refuses the options %j', (options, message) => {
   expect(() => new AccessControl(options as never)).toThrow(message)
-})
-
-test('access - only a weak token causes a warning, of the process if there is no logger', () => {
-  using warning = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
-  const log = vi.fn<() => void>()
-  for (const write of [undefined, ADA.token, 'abc'])
-    for (const logger of [silentLogger, { log }]) new AccessControl({ tokens: { write } }).start(logger)
-  const text = 'the write token is weak: it has fewer than 24 characters'
-  expect([warning.mock.calls, log.mock.calls]).toEqual([[[text, 'ConclaveWarning']], [['warn', text]]])
 })
 
 const GIVEN = { read: 'r', write: 'w' }

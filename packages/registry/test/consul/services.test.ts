@@ -126,7 +126,7 @@ test('consul services - what is wrong or not supported is refused, and registers
 })
 
 test('consul - takes a token in each way that its clients use', async () => {
-  const tokens = { read: 'r'.repeat(32), write: 'w'.repeat(32) }
+  const tokens = { read: 'Hn5cR8tYw2LqZ7vKx4MbP9dS', write: 'Jq7xT2mWv9KpL4zRb8NcY5hD' }
   const a = await (await consulFixture())({ tokens })
   const statuses = async (token: string) => {
     const replies = [

@@ -1,11 +1,11 @@
 import { basename } from 'node:path'
-import { orAborted, serveProbes, UsageError, WorkingFolder, type Probes } from '@conclave/core'
+import { AccessControl, orAborted, serveProbes, UsageError, WorkingFolder, type Probes } from '@conclave/core'
 import { Command, Option } from 'commander'
 import type { Ecosystem } from '@conclave/host/daemon/plan/planned-app'
 import { stablePortOf } from '@conclave/host/daemon/plan/program-values'
 import type { ProbeSlot } from '@conclave/host/daemon/watch/probes'
 import { Caller, detach } from '../../agents/detach.ts'
-import { TOKEN_VARIABLE } from '../../connecting/dashboard-access.ts'
+import { TOKEN_VARIABLE, tokensOfEnvironment } from '../../connecting/dashboard-access.ts'
 import { readEcosystem, type EcosystemOptions } from '../../ecosystem/ecosystem.ts'
 import { isEcosystemFile } from '../../input/ecosystem-name.ts'
 import { isOwnSetting } from '../../ecosystem/own-settings.ts'
@@ -138,6 +138,8 @@ async function up(words: readonly string[], flags: UpOptions, command: Command):
   if (file === undefined) checkUse(words, options, command)
   else checkFileUse(words, command)
   connectOf(options, command)
+  // Refuse a weak token before any replica starts. A unit has its own variables, and a file has no dashboard.
+  if (file === undefined && !options.systemd) new AccessControl({ tokens: tokensOfEnvironment() }).close()
   const folder = new WorkingFolder()
   if (options.detach && caller === undefined)
     return detach(options.name ?? basename(file ?? 'agent'), folder.path)

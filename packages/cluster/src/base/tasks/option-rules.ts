@@ -75,10 +75,10 @@ export function checkByRules(call: string, options: object, rules: Readonly<Reco
   }
 }
 
-/** Hides the fields from `checkByRules` that an earlier release has let pass. */
-export function without(options: object, isHidden: (name: string, value: unknown) => boolean): object {
+/** Hides fields from `checkByRules`, because programs share one object of options among several calls. */
+export function without(options: object, hidden: readonly string[]): object {
   if (!isRecord(options)) return options
-  return Object.fromEntries(Object.entries(options).filter(([name, value]) => !isHidden(name, value)))
+  return Object.fromEntries(Object.entries(options).filter(([name]) => !hidden.includes(name)))
 }
 
 /** For an option whose `null` stands for its default. */

@@ -13,9 +13,13 @@ import {
 } from '@conclave/supervisor'
 import { checkProgramName } from '../records/program-records.ts'
 import type { ClusterOptions } from '../../connect/options.ts'
+import { refuseUnusedByAgent } from '../../connect/unused-options.ts'
 
 /** The options of every agent. The connection options apply to the agent's own session. */
-export interface AgentSettings extends ClusterOptions {
+export interface AgentSettings extends Omit<
+  ClusterOptions,
+  'store' | 'storeFolder' | 'valueStore' | 'cron' | 'shortLease'
+> {
   /**
    * The name of the program, such as `web`. Agents with the same name scale and restart together, and label each line of their
    * replicas' output. Default: the agent belongs to the cluster's unnamed program.
@@ -116,23 +120,19 @@ const OPTIONS: OptionNames<AgentOptions & CommandAgentOptions> = {
   outageMs: true,
   sessionTimeoutMs: true,
   auth: true,
-  cron: true,
-  store: true,
   openS3: true,
-  storeFolder: true,
-  valueStore: true,
   logger: true,
   platform: true,
   signal: true,
   sasl: true,
   tls: true,
   maxStallMs: true,
-  shortLease: true,
   waitForRestart: true,
 }
 
 /** Throws `UsageError`. @internal */
 export function checkAgentOptions(options: Partial<AgentOptions & CommandAgentOptions>): void {
+  refuseUnusedByAgent(options)
   checkOptions('startAgent', options, OPTIONS)
   const { command, program, args, execArgv, health, ports, healing, name, maxMemoryBytes, listen } = options
   checkProgramName(name)

@@ -36,7 +36,6 @@ import { encodeAgentRecord, type StoredAgent } from '../records/agent-record.ts'
 import { ensureCluster } from '../../base/znodes/access.ts'
 import { ClusterLayout } from '../../base/znodes/layout.ts'
 import { sessionOptions } from '../../connect/options.ts'
-import { warnOfUnusedByAgent } from '../../connect/unused-options.ts'
 import { describeGoneFolder } from '../control/restart-checks.ts'
 import { restartFailed, timesOf, type AgentRestartOptions } from '../control/restart-request.ts'
 import { whyUnproven } from '../control/restart-bake.ts'
@@ -107,7 +106,6 @@ export class Agent {
     this.#platform = { ...nodePlatform, ...options.platform }
     this.id = options.agentId ?? `${hostname()}-${process.pid}-${uuid(this.#platform.random).slice(0, 8)}`
     const logger = adaptLogger(options.logger)
-    warnOfUnusedByAgent(options, logger)
     this.#logger = withFields(logger, { agent: this.id })
     this.#warnAloud = message => warnAloud(logger, message)
     if (options.startOffline && isCommand(options)) this.#planFile = new PlanFile(options, this.#warnAloud)
@@ -203,7 +201,7 @@ export class Agent {
   async #join(signal: AbortSignal): Promise<void> {
     const { connect, name, outageMs, startOffline } = this.#options
     const connecting = ZooKeeper.connect(connect, {
-      ...sessionOptions({ ...this.#options, shortLease: undefined }),
+      ...sessionOptions(this.#options),
       establishTimeoutMs: startOffline ? Infinity : outageMs,
       // Without a logger, the client's warnings go to the process.
       logger: this.#options.logger && this.#logger,

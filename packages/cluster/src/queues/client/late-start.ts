@@ -5,7 +5,7 @@ import type { QueueSource } from './leader-connection.ts'
 
 export type WarningPorts = Pick<QueueSource, 'platform' | 'logger'>
 
-/** Only warns, because released programs may set such a start, and the servers' clock may differ from this one. */
+/** Only warns, because the servers' clock may differ from this one, and a computed start may rightly miss its deadline. */
 export function warnOfLateStart(
   { platform, logger }: WarningPorts,
   { queue, task }: { readonly queue: string; readonly task: string },

@@ -274,7 +274,7 @@ export class Replay {
         .store(text)
         .then(reference => record('succeeded', reference), this.#interruption(name))
     }
-    // A released program may pass a function with an optional parameter, so only a step with limits gets an argument.
+    // Only a step with limits gets an argument.
     const limited = (): unknown =>
       (this.#runs ??= new LimitedRuns(this.#ports)).run(run, { name, attempt, timeoutMs: options?.timeoutMs })
     const maxAttempts = stepAttemptsOf(options)

@@ -55,16 +55,7 @@ export function stepCall(name: string, run: unknown, options: StepOptions | unde
   if (typeof run !== 'function')
     throw new UsageError(`the step '${name}' needs a function, such as () => work()`)
   if (options === undefined) return { kind: 'step', name }
-  // Beside `encoding`, 0.3.0 has accepted an object with further fields.
-  const isFurther = (key: string): boolean => 'encoding' in options && !Object.hasOwn(STEP_RULES, key)
-  checkByRules(
-    'step',
-    without(
-      options,
-      (key, value) => isFurther(key) || key === 'signal' || (key === 'encoding' && value === null),
-    ),
-    STEP_RULES,
-  )
+  checkByRules('step', without(options, ['signal']), STEP_RULES)
   const { backoff } = options
   return { kind: 'step', name, attempts: stepAttemptsOf(options), backoff: backoff && { ...backoff } }
 }
@@ -97,11 +88,7 @@ export function childCall(
 
 export function jobCall(name: string, task: string, inputs: unknown, options: MapOptions = {}): JobCall {
   checkName('a job', name)
-  checkByRules(
-    'map',
-    without(options, (key, value) => value === null || SUBMIT_ONLY.includes(key)),
-    MAP_RULES,
-  )
+  checkByRules('map', without(options, SUBMIT_ONLY), MAP_RULES)
   if (typeof task !== 'string')
     throw new UsageError(`the job '${name}' needs a task: its name, or the exported function`)
   const isSource =

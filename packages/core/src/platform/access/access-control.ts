@@ -39,7 +39,6 @@ export class AccessControl {
   readonly policy: TokenPolicy
   /** Absent without TLS. */
   readonly certificate: ServerCertificate | undefined
-  readonly #warning: string | undefined
   readonly #file: FollowedFiles | undefined
   /** By the hash of the token, so the time of a lookup reveals nothing about a token. */
   #grants: ReadonlyMap<string, Grant> = new Map()
@@ -52,21 +51,17 @@ export class AccessControl {
     checkOptions('tokens', tokens, { read: true, write: true })
     const policy = tokenPolicyOf(tokens, tokensFile === undefined ? admitOwner : (admitOwner ?? false))
     this.policy = tokensFile === undefined ? policy : { ...policy, hasGivenToken: true }
-    this.#warning = policy.hasGivenToken ? problemOf(policy.tokens) : undefined
-    // Programs for earlier releases must go on working, but they use neither of these options.
-    if (this.#warning !== undefined && (tokensFile ?? tls) !== undefined) throw new UsageError(this.#warning)
+    const problem = policy.hasGivenToken ? problemOf(policy.tokens) : undefined
+    if (problem !== undefined) throw new UsageError(`${problem}; 'openssl rand -hex 24' makes a strong token`)
     this.certificate = tls === undefined ? undefined : new ServerCertificate(tls)
     if (tokensFile === undefined) return
     if (typeof tokensFile !== 'string') throw new UsageError('tokensFile must be a path')
     this.#file = new FollowedFiles([resolve(tokensFile)], ([bytes]) => this.#load(bytes!, tokensFile))
   }
 
-  /** Warns of weak tokens, and begins to follow the files. */
+  /** Begins to follow the files. */
   start(logger: Logger): void {
     this.#logger = logger
-    if (this.#warning !== undefined && logger === silentLogger)
-      process.emitWarning(this.#warning, 'ConclaveWarning')
-    else if (this.#warning !== undefined) logger.log('warn', this.#warning)
     this.certificate?.follow(logger)
     this.#file?.follow(
       () => {},

@@ -5,7 +5,7 @@ import { isLoopback } from '../../network.ts'
 /** What a client may do. @internal */
 export type AccessLevel = 'read' | 'write'
 
-/** The secrets of an HTTP interface. An empty token counts as none. */
+/** The secrets of an HTTP interface. An empty token counts as none. The two must differ, and each needs at least 24 random characters. */
 export interface Tokens {
   /** Allows clients to read. */
   readonly read?: string | undefined
