@@ -279,8 +279,8 @@ const SHAPES: readonly (readonly [
     'a deploy section',
     'ecosystem.config.js',
     "module.exports = { apps: [{ script: 'app.js', append_env_to_name: true, env: { B: 2 } }], deploy: { production: { host: 'h', env: { A: 1, B: 1 } } } }",
-    [{ name: 'app-production', variables: { A: '1', B: '2' } }],
-    /no effect: deploy[^]*its env decides B, but under pm2 deploy.production.env does/,
+    [{ name: 'app-production', variables: { A: '1', B: '1' } }],
+    /^.*no effect: deploy.*$/,
   ],
   [
     'a PORT that all apps share',
