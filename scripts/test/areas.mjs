@@ -13,8 +13,8 @@ export const AREAS = {
   launcher: `packages/launcher/{,src/ensemble/} test/conclave/{apache,company,embedded,ensemble,full-disk,install,one-owner,secured,stand-in}
     test/deploy/secure-ensemble/`,
   nodes: `packages/cluster/src/{base,calls,connect,dispatch,jobs,node,partitions,run}/ bench/cluster/
-    packages/host/src/{base,connect,defaults,local-cluster,modules,test-cluster,windows}/ packages/conclave/src/adapters/
-    packages/cluster/{README,package,tsconfig,src/index,src/deprecated,src/support/}
+    packages/host/src/{base,connect,local-cluster,modules,test-cluster,windows}/ packages/conclave/src/adapters/
+    packages/cluster/{README,package,tsconfig,src/index,src/support/}
     test/cluster/{calls,jobs,node,run,support}/ test/conclave/{node-,shutdown-,task-code,test-cluster} test/install/nestjs`,
   queues: `packages/cluster/src/{base,queues,schedules,support}/ bench/{queues,steps}/
     test/cluster/{handlers,queues}/ test/conclave/{queue-,task-history,waiting} test/docs/bullmq/ test/hub/{absent,batches,many-}`,

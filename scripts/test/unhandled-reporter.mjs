@@ -1,4 +1,4 @@
-// Vitest's JSON report omits errors outside of tests, and its exit code cannot tell them from an expected failure.
+// Vitest's JSON report omits errors outside of tests, and its exit code does not name them.
 
 import { writeFileSync } from 'node:fs'
 

@@ -9,7 +9,6 @@ import { findFiles, readText, root } from './repository.ts'
 const ABOUT_WORKSPACES = [
   'CHANGELOG.md',
   'CONTRIBUTING.md',
-  'docs/guides/installing.md',
   'docs/guides/upgrading.md',
   'packages/dashboard/README.md',
 ]

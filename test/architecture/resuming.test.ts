@@ -8,6 +8,10 @@ import { codeOf, passesOf } from '../../scripts/test/passes.mjs'
 import { root } from '../../scripts/workspaces.mjs'
 import { temporaryRepository } from './temporary-repository.ts'
 
+/** Runs the files of the runner's plan, as the project's configuration does. */
+const CONFIG = `import fs from 'node:fs'
+  export default { test: { include: JSON.parse(fs.readFileSync(process.env.CONCLAVE_TEST_PLAN)).paths } }`
+
 /** Each file logs its name when it runs. `run` returns those names, and the runner's result. */
 function suite(bodies: Record<string, string>) {
   const { folder, write, commit } = temporaryRepository()
@@ -15,7 +19,7 @@ function suite(bodies: Record<string, string>) {
   const textOf = (name, body) => `import fs from 'node:fs'
     test('${name}', async context => { fs.appendFileSync('${log}', '${name} '); ${body} })`
   const files = Object.entries(bodies).map(([name, body]) => [`test/${name}.test.js`, textOf(name, body)])
-  write(Object.fromEntries(files))
+  write({ ...Object.fromEntries(files), 'vitest.config.mjs': CONFIG })
   const settings = { folder, paths: files.map(([path]) => path) }
   const script = `import { runVitest } from './scripts/test/run-vitest.mjs'
     import { codeOf, passesOf } from './scripts/test/passes.mjs'

@@ -47,7 +47,7 @@ test("systemd - frozen processes restart under the previous release's units, and
     project.beside('previous'),
   ]
   await using old = await machineWith(project, 'old', (await project.run(pack))[0]!, root)
-  await using machine = await machineWith(project, 'new', await project.pack('--no-parts'), previous)
+  await using machine = await machineWith(project, 'new', await project.pack(), previous)
   await machine.run('cd /srv/web; conclave up --systemd --name alone -n 1 --listen 3001 -- node web.js')
   const serverPid = async (): Promise<string> =>
     (await machine.run("grep -ls 'program/bin[.]cjs' /proc/[0-9]*/cmdline")).split('/')[2]!

@@ -32,21 +32,9 @@ export function readDocument(document: string): string {
     : execFileSync('git', ['show', document], { cwd: root, encoding: 'utf8' })
 }
 
-const RENAMED: Readonly<Record<string, string>> = {
-  'docs/guides/steps.md': 'docs/guides/workflows.md',
-  'docs/guides/traps.md': 'docs/guides/pitfalls.md',
-  'docs/guides/copies.md': 'docs/guides/process-supervision.md',
-  'docs/guides/page-of-jobs.md': 'docs/guides/managing-tasks.md',
-  'docs/guides/three-hubs.md': 'docs/guides/high-availability.md',
-  'docs/guides/removing-tasks.md': 'docs/guides/managing-tasks.md',
-  'docs/guides/typed-queues.md': 'docs/guides/workers.md',
-  'docs/recipes/start-and-stop.md': 'docs/recipes/graceful-shutdown.md',
-}
-
-/** Today's path of a document. */
+/** The path of a document, without a commit. */
 export function pathOf(document: string): string {
-  const path = document.slice(document.indexOf(':') + 1)
-  return RENAMED[path] ?? path
+  return document.slice(document.indexOf(':') + 1)
 }
 
 /** Returns all examples of a document. See `readDocument`. */

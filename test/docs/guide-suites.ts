@@ -86,11 +86,6 @@ export const SUITES: Readonly<Record<string, (guide: Guide) => void>> = {
     testReplayRules(guide, 'albums')
   },
 
-  'docs/guides/pitfalls.md': guide => {
-    testHopelessTask(guide, 'traps')
-    testReplayRules(guide, 'traps')
-  },
-
   'docs/guides/jobs.md': guide => {
     test('docs - only an unrecoverable error ends a task at once', async () => {
       const job = await guide.cluster.submit('fetchPage', [`${guide.url}/503,200`, `${guide.url}/404`])

@@ -6,9 +6,8 @@ import { findFiles } from '../architecture/repository.ts'
 import { examplesInComments } from './comment-examples.ts'
 import { examplesIn, root, type Example } from './examples.ts'
 
-/** Compiles the examples of all documents and doc comments in `folder`, which decides what `conclave` resolves to. Returns the errors. */
-export function typeErrorsOfExamples(folder: string): readonly string[] {
-  const examples = [...findFiles('.', '.md').flatMap(examplesIn), ...examplesInComments()]
+/** Compiles examples in `folder`, which decides what `conclave` resolves to. The default is those of all documents and doc comments. Returns the errors. */
+export function typeErrorsOfExamples(folder: string, examples: readonly Example[] = [...findFiles('.', '.md').flatMap(examplesIn), ...examplesInComments()]): readonly string[] {
   expect(examples.length).toBeGreaterThan(0)
   rmSync(folder, { recursive: true, force: true })
   const sources = new Map<string, readonly Example[]>()
@@ -43,7 +42,7 @@ export function typeErrorsOfExamples(folder: string): readonly string[] {
 
 /** Each document has its own folder, in which its examples can import each other. */
 function fileOf({ document, line, file = `line-${line}.ts` }: Example): string {
-  return `${document.replace(/\.md$/, '').replaceAll('/', '.')}/${file}`
+  return `${document.replace(/\.md$/, '').replaceAll(/[/:]/g, '.')}/${file}`
 }
 
 /** Converts `README/line-3.ts(2,1): error` to `README.md:4: error`. */

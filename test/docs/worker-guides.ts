@@ -27,14 +27,10 @@ async function startService(): Promise<Server> {
 }
 
 interface GuideOptions {
-  /** Only the last release has this guide. */
-  readonly isRemoved?: boolean
   /** Texts that mark the programs which the guide's suite runs itself. Every other program must end without an error. */
   readonly own?: readonly string[]
   /** Files without exports that the node must load, too. */
   readonly imports?: readonly string[]
-  /** The queues to work on, for a guide that shows handlers but no `worker.ts`. */
-  readonly queues?: readonly string[]
   /** Returns the task that replaces `SOME_TASK`. */
   readonly someTask?: (guide: Guide) => Promise<{ readonly id: string }>
 }
@@ -46,22 +42,15 @@ export const WITH_WORKERS: Readonly<Record<string, GuideOptions>> = {
     someTask: ({ cluster, url }) => cluster.queue('webhooks').add('deliver', { url }),
   },
   'docs/guides/workflows.md': {},
-  'docs/guides/pitfalls.md': { isRemoved: true, queues: ['traps', 'payments'] },
   'docs/guides/jobs.md': {},
   'docs/guides/tasks.md': { imports: ['traced-tasks.ts'] },
   'docs/guides/calls.md': {},
 }
 
-const workerOf = (queues: readonly string[]) => `import { connectCluster } from 'conclave'
-import * as handlers from './handlers.js'
-const cluster = await connectCluster()
-for (const name of ${JSON.stringify(queues)}) await cluster.queue(name).work(handlers, { concurrency: 10 })
-`
-
 /** Starts the guide's worker or a node with its task modules, and runs each program of the guide. Its suite runs the tasks. */
 export function describeGuide(document: string): void {
   const examples = examplesIn(document)
-  const { own = [], imports = [], queues, someTask } = WITH_WORKERS[pathOf(document)]!
+  const { own = [], imports = [], someTask } = WITH_WORKERS[pathOf(document)]!
   const exports = (code: string) => /^export /m.test(code)
 
   describe(`docs - ${document}`, () => {
@@ -73,7 +62,6 @@ export function describeGuide(document: string): void {
       guide.url = `http://127.0.0.1:${(service.address() as AddressInfo).port}`
       guide.page = new Page(document, { rewrite: code => code.replaceAll('https://example.com', guide.url) })
       const files = filesOf(examples)
-      if (queues !== undefined) guide.page.write('worker.ts', workerOf(queues))
       if (files.has('handlers.ts')) guide.page.start('npx tsx worker.ts')
       else {
         const modules = [...files].flatMap(([file, code]) => (exports(code) ? [file] : []))

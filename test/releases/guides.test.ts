@@ -6,11 +6,12 @@
 import { execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { EmbeddedServerProcess } from '@conclave/testing'
-import { afterAll, beforeAll, describe, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { PREVIOUS_RELEASE } from '../../scripts/releases.mjs'
 import { ExamplePrograms } from '../docs/example-programs.ts'
 import { examplesIn, pathOf, root } from '../docs/examples.ts'
 import { followGettingStarted, followReadme } from '../docs/first-steps.ts'
+import { typeErrorsOfExamples } from '../docs/type-errors.ts'
 import { describeGuide, followTesting, WITH_WORKERS } from '../docs/worker-guides.ts'
 
 const PLACES = ['README.md', 'docs/guides', 'docs/recipes', 'docs/reference/rules']
@@ -24,7 +25,7 @@ const LEFT_OUT = [
   'nodes',
   'registry',
   'security',
-  ...['ensemble', 'kubernetes-nodes', 'secure-ensemble'].flatMap(name => [name, `without-a-hub/${name}`]),
+  ...['ensemble', 'kubernetes-nodes'].map(name => `without-a-hub/${name}`),
 ].map(name => `docs/guides/${name}.md`)
 
 const STORIES: Readonly<Record<string, (document: string) => Promise<void>>> = {
@@ -44,16 +45,18 @@ function isDue(document: string): boolean {
   return examplesIn(document).some(example => !covered.includes(essenceOf(example)))
 }
 
-const documents = execFileSync('git', ['grep', '-l', '^```ts$', PREVIOUS_RELEASE, '--', ...PLACES], {
-  cwd: root,
-  encoding: 'utf8',
+function documentsIn(places: readonly string[]): string[] {
+  const words = ['grep', '-l', '^```ts$', PREVIOUS_RELEASE, '--', ...places]
+  return execFileSync('git', words, { cwd: root, encoding: 'utf8' }).trim().split('\n')
+}
+
+test('last release - every example of its documents compiles', () => {
+  const examples = documentsIn(['*.md']).flatMap(examplesIn)
+  expect(typeErrorsOfExamples(`${root}.cache/examples-of-last-release`, examples)).toEqual([])
 })
-  .trim()
-  .split('\n')
-  .filter(isDue)
 
 const alone: string[] = []
-for (const document of documents) {
+for (const document of documentsIn(PLACES).filter(isDue)) {
   const story = STORIES[pathOf(document)]
   if (story !== undefined) test(`last release - a reader can follow ${document}`, () => story(document))
   else if (pathOf(document) in WITH_WORKERS) describeGuide(document)
