@@ -129,7 +129,8 @@ describe("the operator's week", { tags: ['previous-release'] }, () => {
   let oldClone: string
   beforeAll(async () => {
     oldClone = await builtRelease(PREVIOUS_RELEASE)
-    const pack = (cwd: string, flag: string) => shell(`node scripts/pack.mjs ${flag} '${tarballs.path}'`, { cwd, env: NPM })
+    const pack = (cwd: string, flag: string) =>
+      shell(`node scripts/pack.mjs ${flag} '${tarballs.path}'`, { cwd, env: NPM })
     await Promise.all([pack(root, '--no-jars'), pack(oldClone, '--no-parts')])
   })
   afterAll(() => tarballs.remove())

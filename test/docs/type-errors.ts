@@ -7,7 +7,10 @@ import { examplesInComments } from './comment-examples.ts'
 import { examplesIn, root, type Example } from './examples.ts'
 
 /** Compiles examples in `folder`, which decides what `conclave` resolves to. The default is those of all documents and doc comments. Returns the errors. */
-export function typeErrorsOfExamples(folder: string, examples: readonly Example[] = [...findFiles('.', '.md').flatMap(examplesIn), ...examplesInComments()]): readonly string[] {
+export function typeErrorsOfExamples(
+  folder: string,
+  examples: readonly Example[] = [...findFiles('.', '.md').flatMap(examplesIn), ...examplesInComments()],
+): readonly string[] {
   expect(examples.length).toBeGreaterThan(0)
   rmSync(folder, { recursive: true, force: true })
   const sources = new Map<string, readonly Example[]>()
