@@ -102,7 +102,7 @@ const ROWS: Readonly<Record<string, readonly Source[]>> = {
   ],
   'time that a replica may stay frozen': ['supervisor/machines/freeze-watch DEFAULT_MAX_SILENCE_MS'],
   'time that an agent or a hub may stay frozen': ['core/platform/freeze-watcher MAX_SILENCE_MS'],
-  'wait for a server with `--start-offline`': ['cluster/fleet/agent/offline-start OFFLINE_DELAY_MS'],
+  "an agent's wait for a server at its start": ['cluster/fleet/agent/offline-start OFFLINE_DELAY_MS'],
   'time to evaluate an ecosystem file': ['cli/ecosystem/load-file EVALUATION_TIMEOUT_MS'],
   'output that `logs` keeps per replica; of its last crash': ['PLACE', 'CRASH'].map(
     name => `host/daemon/logs/output-memory MAX_${name}_BYTES`,

@@ -47,9 +47,7 @@ describe('no home folder', { tags: ['ci', 'root'] }, () => {
 
   test.each([
     'up --name app -n 1 -- node app.cjs',
-    'up --name app -n 1 --rollback -- node app.cjs',
-    'up --name app -n 1 -- node app.cjs',
-    'up apps.json',
+    'up --name app -n 1 --no-rollback -- node app.cjs',
     'up apps.json',
   ])('%s runs and restarts', async words => {
     await using stage = new Stage()

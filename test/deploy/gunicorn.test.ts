@@ -50,7 +50,7 @@ test(
 
     link('v1')
     const gunicorn = `exec '${program('gunicorn')}' --bind 127.0.0.1:$PORT shop:app`
-    const up = `up --name web -n 2 --listen 127.0.0.1:${port} --rollback --`.split(' ')
+    const up = `up --name web -n 2 --listen 127.0.0.1:${port} --`.split(' ')
     conclave([...up, 'sh', '-c', gunicorn], { cwd: 'current' })
     const pids = (await untilUp(2)).map(({ pid }) => pid)
 

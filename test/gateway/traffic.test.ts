@@ -17,7 +17,7 @@ test(
       'bad/app.cjs': answering(500),
     })
     const port = await freePort()
-    const agent = up(`-n 1 --rollback --listen ${port} -- node app.cjs`)
+    const agent = up(`-n 1 --listen ${port} -- node app.cjs`)
     const url = new URL(await eventually(() => /The dashboard is at (\S+)/.exec(agent.stderr)?.[1]))
     await untilUp(1)
     const requests = sendSteadily(port)

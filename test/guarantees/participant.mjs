@@ -117,7 +117,7 @@ function plantSecondHolder(zk) {
   })
 }
 
-const { zk } = await connectCluster({ outageMs: 150_000 })
-const short = await connectCluster({ outageMs: 150_000, shortLease: true })
+const { zk } = await connectCluster({ outageMs: 150_000, shortLease: false })
+const short = await connectCluster({ outageMs: 150_000 })
 await Promise.all([contend(zk, ''), contend(short.zk, '-short'), configure(zk)])
 plantSecondHolder(zk)

@@ -16,7 +16,7 @@ test(
   async () => {
     const { up, link, restart, untilUp, copies } = await openHosts(RELEASES)
     const port = await freePort()
-    up(`-n 1 --rollback --listen ${port} ${CHECK} -- node app.cjs`)
+    up(`-n 1 --listen ${port} ${CHECK} -- node app.cjs`)
     await untilUp(1)
     const requests = sendSteadily(port, ['page', 'health'])
     await requests.next(100)
@@ -44,7 +44,7 @@ test("bake - shows the new release's output, although the old release crashes in
     'v2/app.cjs': `console.log('the new release runs'); ${answering(500)}`,
   })
   const port = await freePort()
-  up(`-n 1 --rollback --listen ${port} -- node app.cjs`)
+  up(`-n 1 --listen ${port} -- node app.cjs`)
   await untilUp(1)
   await sendSteadily(port).next(50)
   write('v1/outage', '')
@@ -63,7 +63,7 @@ test('bake - shows its progress, rolls back at Ctrl-C, and ends when the program
     'v1/app.cjs': web("'one'"),
     'v2/app.cjs': web("'two'"),
   })
-  up('-n 1 --rollback -- node app.cjs')
+  up('-n 1 -- node app.cjs')
   await untilUp(1)
   link('v2')
   const bake = async () => {
@@ -118,7 +118,7 @@ test('bake - a handler that always throws is rolled back, or else causes a warni
     'v1/app.mjs': worker("return 'sent'"),
     'bad/app.mjs': worker("throw new Error('secret')"),
   })
-  up('-n 1 --rollback -- node app.mjs')
+  up('-n 1 -- node app.mjs')
   await untilUp(1)
   const mail = cluster.queue('mail')
   const add = () => mail.add('send', null, { attempts: 1_000, backoff: { delayMs: 200, maxDelayMs: 200 } })
@@ -147,7 +147,7 @@ test('checks - a link that has moved on only one host refuses a bake, and otherw
     { 'v1/app.cjs': web("'one'"), 'v2/app.cjs': web("'two'") },
     ['a', 'b'],
   )
-  for (const host of ['a', 'b']) up('-n 1 --rollback -- node app.cjs', host)
+  for (const host of ['a', 'b']) up('-n 1 -- node app.cjs', host)
   await untilUp(2)
   link('v2', ['a'])
   const unmoved = /the link has moved on \S+ \(v2\), but not on \S+ \(v1\)/
@@ -165,7 +165,7 @@ test('checks - a link that has moved on only one host refuses a bake, and otherw
 test('checks - a deleted good folder refuses a bake, and otherwise causes a warning', async () => {
   const { up, link, restart, untilUp, path } = await openHosts(RELEASES)
   const port = await freePort()
-  up(`-n 1 --rollback --listen ${port} -- node app.cjs`)
+  up(`-n 1 --listen ${port} -- node app.cjs`)
   await untilUp(1)
   link('v2')
   rmSync(path('v1'), { recursive: true })

@@ -77,14 +77,14 @@ test('boot - still starts a working folder that no restart has accepted', async 
   }
 })
 
-test('boot - without --rollback, a broken release still ends the command', async () => {
+test('boot - with --no-rollback, a broken release still ends the command', async () => {
   const { up, link, path, untilAnswers } = await openSite()
   const first = up(PROGRAM)
   await untilAnswers('one')
   await first.terminate()
   link('v2')
   rmSync(path('v2/.env'))
-  expect((await up(PROGRAM.replace('--rollback ', '')).ended).code).toBe(2)
+  expect((await up(`--no-rollback ${PROGRAM}`).ended).code).toBe(2)
 })
 
 test('boot - a host that has missed a failed restart does not start its folder', async () => {
@@ -108,7 +108,7 @@ test('rollback - a check command runs in the good release, although the rejected
     ...FILES,
     'v1/check': 'pwd -P >> ../checks',
   })
-  up(['-n', '1', '--rollback', '--check', 'sh check', '--check-interval', '100ms', '--', 'node', 'app.cjs'])
+  up(['-n', '1', '--check', 'sh check', '--check-interval', '100ms', '--', 'node', 'app.cjs'])
   const [replica] = await untilUp(1)
   write('v2/app.cjs', 'process.exit(3)')
   link('v2')

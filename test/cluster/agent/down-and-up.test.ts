@@ -15,7 +15,7 @@ process.send?.('ready')
 setInterval(() => {}, 1000)`
 
 const FILE = 'up ecosystem.json --detach'
-const COMMAND = 'up --name web -n 1 --rollback --detach -- node app.cjs'
+const COMMAND = 'up --name web -n 1 --detach -- node app.cjs'
 
 /** A host with the releases `v1` and `v2`, in no project. */
 async function openHost(stage: Stage) {

@@ -38,8 +38,7 @@ export class OfflineScene extends Stage {
     const port = await freePort()
     return {
       port,
-      up: env =>
-        this.conclave(`up --name ${name} -n 1 --listen ${port} --start-offline -- node plain.cjs`, env),
+      up: env => this.conclave(`up --name ${name} -n 1 --listen ${port} -- node plain.cjs`, env),
     }
   }
 

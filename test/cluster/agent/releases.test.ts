@@ -32,7 +32,7 @@ test.each([false, true])(
       'v2/app.mjs': shop('two', '', preferReady),
       'bad/app.mjs': shop('bad', "throw Object.assign(new Error('secret'), { code: 'BOOM' })", preferReady),
     })
-    up('-n 2 --rollback -- node app.mjs')
+    up('-n 2 -- node app.mjs')
     await untilUp(2)
     const [leader] = await eventually(() => lines('terms').length > 0 && lines('terms'))
     link('bad')
@@ -70,7 +70,7 @@ test(
   { tags: ['ci'] },
   async () => {
     const { up, link, restart, untilUp, answers, cluster } = await openHosts(VERSIONS, ['a', 'b'])
-    const agents = ['a', 'b'].map(host => up('-n 1 --rollback -- node app.cjs', host))
+    const agents = ['a', 'b'].map(host => up('-n 1 -- node app.cjs', host))
     await untilUp(2)
     const last = (await cluster.status()).agents.toSorted((a, b) => (a.agentId < b.agentId ? -1 : 1)).at(-1)!
     link('v2')
@@ -86,7 +86,7 @@ test(
 
 test('rollback - healing, scaling and a new agent use the good release, until a restart accepts another', async () => {
   const { up, link, restart, untilUp, answers, copies, cluster } = await openHosts(VERSIONS)
-  const first = up('-n 1 --rollback -- node app.cjs')
+  const first = up('-n 1 -- node app.cjs')
   const [crashed] = await untilUp(1)
   link('bad')
   expect((await restart()).code).toBe(1)
@@ -95,7 +95,7 @@ test('rollback - healing, scaling and a new agent use the good release, until a 
   const old = await untilUp(2, [crashed!])
   expect(await answers()).toEqual(['one', 'one'])
   await first.terminate()
-  const second = up('-n 1 --rollback -- node app.cjs')
+  const second = up('-n 1 -- node app.cjs')
   await untilUp(2, old)
   expect([await answers(), second.stderr]).toEqual([['one', 'one'], expect.stringContaining('was rejected')])
   link('v2')
@@ -106,7 +106,7 @@ test('rollback - healing, scaling and a new agent use the good release, until a 
 
 test('rollback - a lost caller undoes its restart, also without an overlap', async () => {
   const { up, link, conclave, untilUp, answers, cluster } = await openHosts(VERSIONS)
-  up('-n 2 --rollback --no-overlap -- node app.cjs')
+  up('-n 2 --no-overlap -- node app.cjs')
   const old = await untilUp(2)
   link('v2')
   const caller = conclave('restart --name web --trial 1h --session-timeout 2s')
@@ -119,8 +119,8 @@ test('rollback - a lost caller undoes its restart, also without an overlap', asy
 
 test('rollback - a host that was away catches up once its link names the committed folder', async () => {
   const { up, link, restart, untilUp, answers, problem } = await openHosts(VERSIONS, ['a', 'b'])
-  up('-n 1 --rollback -- node app.cjs')
-  const away = up('-n 1 --rollback --session-timeout 2s -- node app.cjs', 'b')
+  up('-n 1 -- node app.cjs')
+  const away = up('-n 1 --session-timeout 2s -- node app.cjs', 'b')
   await untilUp(2)
   away.signal('SIGSTOP')
   onTestFinished(() => away.signal('SIGCONT'))
@@ -142,7 +142,7 @@ test('rollback - keeps the working replicas, and names both releases, if the old
     ...VERSIONS,
     ...apps({ half: `if (process.env.CONCLAVE_COPY === '1') process.exit(3); ${web("'half'")}` }),
   })
-  up('-n 2 --rollback -- node app.cjs')
+  up('-n 2 -- node app.cjs')
   await untilUp(2)
   rmSync(path('v1'), { recursive: true })
   link('half')
@@ -162,7 +162,7 @@ test('variables - a restart rereads --env-file, and rolls its values back', asyn
     ...WORD,
     '.env': 'WORD=first\nEXTRA=secret',
   })
-  up(`-n 2 --rollback --env-file ${path('.env')} -- node app.cjs`)
+  up(`-n 2 --env-file ${path('.env')} -- node app.cjs`)
   await untilUp(2)
   write('.env', 'WORD=second')
   expect((await restart()).code).toBe(0)
@@ -183,9 +183,9 @@ test('variables - a restart rereads --env-file, and rolls its values back', asyn
     expect(String((await cluster.zk.getData(`/conclave/${name}/${znode}`)).data)).not.toMatch(/WORD|second/)
 })
 
-test('variables - without --rollback, a restart keeps the old values and says so', async () => {
+test('variables - with --no-rollback, a restart keeps the old values and says so', async () => {
   const { up, restart, untilUp, answers, write, path } = await openHosts({ ...WORD, '.env': 'WORD=first' })
-  up(`-n 1 --env-file ${path('.env')} -- node app.cjs`)
+  up(`-n 1 --no-rollback --env-file ${path('.env')} -- node app.cjs`)
   await untilUp(1)
   write('.env', 'WORD=second')
   expect(await restart()).toEqual({ code: 0, text: expect.stringContaining('keep its old values') })
@@ -199,7 +199,7 @@ test('rollback - a version that listens but never answers fails its restart', as
       mute: "require('net').createServer(socket => socket.on('error', () => {})).listen(process.env.PORT)",
     }),
   })
-  up(`-n 1 --rollback --listen ${await freePort()} --start-timeout 5s -- node app.cjs`)
+  up(`-n 1 --listen ${await freePort()} --start-timeout 5s -- node app.cjs`)
   await untilUp(1)
   link('mute')
   expect(await restart()).toEqual({
@@ -211,7 +211,7 @@ test('rollback - a version that listens but never answers fails its restart', as
 
 test('rollback - warns of a command that names a path through the link', async () => {
   const { up, restart, untilUp, path } = await openHosts(VERSIONS)
-  up(`-n 1 --rollback -- node ${path('a/current/app.cjs')}`)
+  up(`-n 1 -- node ${path('a/current/app.cjs')}`)
   await untilUp(1)
   expect(await restart()).toEqual({ code: 0, text: expect.stringContaining('defeats a rollback') })
 })

@@ -103,7 +103,7 @@ test('shards - without an overlap, a release that cannot load them is rolled bac
 
 test('shards - without an overlap, a release that loads no shard costs one replica', async () => {
   const files = { 'broken/app.mjs': rooms('broken', "throw new Error('broken')") }
-  const { deploy, versions } = await start('--no-overlap', files)
+  const { deploy, versions } = await start('--no-rollback --no-overlap', files)
   for (let attempt = 0; attempt < 2; attempt++) {
     expect(await deploy('broken')).toMatchObject({ code: 1, text: expect.stringContaining('has thrown') })
     expect(await versions()).toEqual(['one'])

@@ -160,7 +160,7 @@ test('start offline - a detached ecosystem file runs its committed release, unti
     }),
   )
   scene.own({ close: () => scene.conclave('down').ended })
-  await scene.run('up apps.json --start-offline --detach')
+  await scene.run('up apps.json --detach')
   link('v2')
   await scene.run('restart --name web')
   await scene.run('scale 2 --name web')
@@ -169,7 +169,7 @@ test('start offline - a detached ecosystem file runs its committed release, unti
   await hub.terminate()
 
   link('v3')
-  const detaching = scene.conclave('up apps.json --start-offline --detach')
+  const detaching = scene.conclave('up apps.json --detach')
   await outputOf(detaching)
   expect(detaching.stderr).toContain('runs its saved plan')
   expect(detaching.stderr).toContain('the agent runs the last good release, v2')
@@ -184,7 +184,7 @@ test('start offline - startAgent resolves offline, and registers later although 
   await using scene = new OfflineScene()
   const hub = await scene.hub()
   const script = `const limit = new AbortController()
-    const agent = await conclave.startAgent({ nodes: 1, command: ['node', 'plain.cjs'], startOffline: true, signal: limit.signal })
+    const agent = await conclave.startAgent({ nodes: 1, command: ['node', 'plain.cjs'], signal: limit.signal })
     limit.abort()
     console.log(agent.isOffline, agent.size)
     await agent.registered
@@ -222,7 +222,7 @@ test(
   async () => {
     await using scene = new OfflineScene()
     const [hub, port, deadPort] = await Promise.all([scene.hub(), freePort(), freePort()])
-    const command = `up --name web -n 1 --listen ${port} --connected-path /connected --start-offline -- node app.js`
+    const command = `up --name web -n 1 --listen ${port} --connected-path /connected -- node app.js`
     scene.write('app.js', GUIDE_APP)
     const first = scene.conclave(command)
     await serves(port, 'connected', 'connected')

@@ -1,9 +1,9 @@
-// Runs each test of a service a second time, with `transport: 'http'` as the default of its services.
+// Runs each test of a service a second time, with `transport: 'fetch'` as the default of its services.
 
 import type { connectCluster } from '@conclave/cluster'
 import { expect, test as once } from 'vitest'
 
-const SUFFIX = ', on node:http'
+const SUFFIX = ', on fetch'
 
 const twice =
   (register: (...parameters) => void) =>
@@ -24,7 +24,7 @@ export function useTransportOfTest(cluster: Awaited<ReturnType<typeof connectClu
   const known = new Set<string>()
   cluster.service = (name, options) => {
     const keepsOptions = options === null || options?.fetch || (options === undefined && known.has(name))
-    const result = service(name, keepsOptions ? options : { transport: 'http', ...options })
+    const result = service(name, keepsOptions ? options : { transport: 'fetch', ...options })
     known.add(name)
     return result
   }

@@ -1,5 +1,8 @@
 // @module-tag ci
 
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import {
   acceptAgentLinks,
   AGENT_LINK_VARIABLE,
@@ -34,6 +37,18 @@ test('fetchLeader - waiting calls leave a resigning leader alone, and reach its 
   expect(a.seen.length).toBeLessThan(100)
 })
 
+/** Only the calls of an open HTTP request are shed. */
+async function inRequest(call: () => Promise<Response>): Promise<Response> {
+  let result: Promise<Response> | undefined
+  await using server = createServer((_request, response) => {
+    result = call()
+    void Promise.allSettled([result]).then(() => response.setHeader('connection', 'close').end())
+  })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  await fetch(`http://127.0.0.1:${(server.address() as AddressInfo).port}`)
+  return result!
+}
+
 // A process connects to its agent only once.
 testOnce(
   'waiting calls - for a corrupt shard or without a server, a new call fails at once only in a crowded replica',
@@ -49,7 +64,7 @@ testOnce(
     }
     const scene = await serviceScene()
     const cluster = await scene.connect()
-    const call = () => cluster.service('shop').fetchLeader('/', { ...POST, timeoutMs: 10 })
+    const call = () => inRequest(() => cluster.service('shop').fetchLeader('/', { ...POST, timeoutMs: 10 }))
     await setCrowded(true)
     await expect(call()).rejects.toMatchObject({ name: 'TimeoutError' })
     const owner = await scene.instance('a', () => shards.asOwner('key', () => {}), {
@@ -59,9 +74,9 @@ testOnce(
     const stop = new AbortController()
     const serving = shards.serve({ signal: stop.signal })
     await eventually(() =>
-      expect(cluster.service('shop').fetchOwner('key', '/', { timeoutMs: 200 })).rejects.toThrow(
-        'was not sent: the owner of shard 0 cannot load it',
-      ),
+      expect(
+        inRequest(() => cluster.service('shop').fetchOwner('key', '/', { timeoutMs: 200 })),
+      ).rejects.toThrow('was not sent: the owner of shard 0 cannot load it'),
     )
     stop.abort()
     await Promise.all([serving, owner.cluster.close()])

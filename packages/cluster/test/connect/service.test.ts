@@ -193,7 +193,7 @@ test("fetchLeader - does not take a relayed refusal for the leader's own", async
   expect([(await a.shop.fetchLeader('/', POST)).status, a.seen]).toEqual([503, ['POST /']])
 })
 
-test('service - only idempotent requests give up on an expired instance, and none on one that has left gracefully', async () => {
+test('service - only idempotent requests and those to its leader give up on an expired instance, and none on one that has left gracefully', async () => {
   const scene = await serviceScene()
   const thaw = deferred()
   const frozen = await scene.instance('frozen', () => thaw.promise.then(() => 'frozen'))
@@ -202,31 +202,31 @@ test('service - only idempotent requests give up on an expired instance, and non
   void (await scene.instance('healthy')).shop.lead()
   const strategy = (instances, { key }) => instances.find(({ id }) => id === key) ?? instances[0]
   const shop = (await scene.connect()).service('shop', { strategy })
-  const patient = [
-    shop.fetch('/', { key: 'leaving' }),
-    shop.fetch('/', { ...POST, key: 'frozen' }),
-    shop.fetchLeader('/', POST),
-  ]
+  const patient = [shop.fetch('/', { key: 'leaving' }), shop.fetch('/', { ...POST, key: 'frozen' })]
+  const toLostLeader = shop.fetchLeader('/', POST).catch(error => error.outcome)
   const all = shop.fetchAll('/')
   const moving = [shop.fetch('/', { key: 'frozen' }), shop.fetchLeader('/')]
   await eventually(() => frozen.seen.length === 5 && leaving.seen.length === 2)
   await leaving.registration.unregister()
   await frozen.vanish()
   expect(await Promise.all(moving.map(textOf))).toEqual(['healthy', 'healthy'])
+  expect(await toLostLeader).toBe('unknown')
   thaw.resolve()
-  expect(await Promise.all(patient.map(textOf))).toEqual(['leaving', 'frozen', 'frozen'])
+  expect(await Promise.all(patient.map(textOf))).toEqual(['leaving', 'frozen'])
   expect((await all).find(({ instance }) => instance.id === 'leaving')?.response?.status).toBe(200)
 })
 
 test('fetchAll - gathers one response or error for each instance', async () => {
   const scene = await serviceScene()
-  const { shop } = await scene.instance('a')
+  await scene.instance('a')
   const [, refusing, frozen] = await Promise.all([
     scene.instance('busy', ({ response }) => void response.writeHead(503)),
     scene.instance('refusing'),
     scene.instance('frozen', never),
   ])
   refusing.http.close()
+  // A service loads its list when it is created, and learns of later instances a moment after they register.
+  const shop = (await scene.connect()).service('shop')
   const all = shop.fetchAll('/', { timeoutMs: Infinity })
   await eventually(() => frozen.seen.length === 1)
   await frozen.vanish()

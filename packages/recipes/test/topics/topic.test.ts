@@ -314,9 +314,8 @@ test('topic - a closing client flushes, and a closed subscription calls nothing'
 })
 
 test.each([
-  [undefined, []],
+  [undefined, [false, true]],
   [Infinity, []],
-  [5_000, [false, true]],
 ])('topic - reports a stuck handler, with maxLagMs %s', async (maxLagMs, expected) => {
   const [{ zk, topic }, stall] = [await connect(), deferred()]
   const { lives } = await follow(topic, () => stall.promise, { maxLagMs })
