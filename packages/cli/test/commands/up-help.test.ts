@@ -6,7 +6,7 @@ test('up - the help shows the common options first, and groups the others', () =
     .helpInformation()
     .split(/^(?=Options:|(?!Arg|Usage)[A-Z].*:$)/m)
   expect(common.match(/(?<=^ {2}(-\w, )?--)[\w-]+/gm).join(' ')).toBe(
-    'connect defaults detach systemd nodes name watch listen env-file check help',
+    'connect detach systemd nodes name watch listen env-file check help',
   )
   expect(groups).toHaveLength(6)
 })
