@@ -153,9 +153,9 @@ test(
     ]
     const list = async (...flags) =>
       (await conclave(['topics', ...flags], { CONCLAVE_CONNECT: connect })).stdout
-    await using old = await connectCluster({ connect, logger: { log() {} } })
+    await using other = await connectCluster({ connect, logger: { log() {} } })
     await using cluster = await connectCluster({ connect, logger: { log() {} } })
-    for (const [each, maxLagMs] of [[old], [cluster], [cluster, Infinity]])
+    for (const [each, maxLagMs] of [[other, Infinity], [cluster], [cluster, Infinity]])
       subscriptions.push(await each.topic('news').subscribe(() => stall.promise, { onMissed() {}, maxLagMs }))
     await cluster.topic('news').publish(1)
     await eventually(async () => expect(await list()).toMatch(/LAG +STUCK\nnews .* \d+ s +3$/), PATIENCE)
