@@ -93,6 +93,12 @@ describe('job record', () => {
     expect(decodeJobRecord(encodeJobRecord(record), '/j')).toEqual(record)
   })
 
+  it('record - format 1 stores the attempts as maxAttempts', () => {
+    const { attempts, ...others } = record
+    const stored = Buffer.from(JSON.stringify({ ...others, maxAttempts: attempts }))
+    expect(decodeJobRecord(stored, '/j')).toEqual(record)
+  })
+
   it.each([
     null,
     Buffer.from('x'),
