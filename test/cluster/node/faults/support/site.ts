@@ -47,7 +47,8 @@ export const PATIENCE_MS = 120_000
 const CLONE = resolve(
   process.env['CONCLAVE_CLONE'] ?? fileURLToPath(new URL('../../../../..', import.meta.url)),
 )
-const LIBRARY = pathToFileURL(join(CLONE, 'packages/conclave/dist/bundle.js')).href
+const PACKAGES = encodeURIComponent(pathToFileURL(join(CLONE, 'packages')).href)
+const LIBRARY = new URL(`../programs/library.mjs?packages=${PACKAGES}`, import.meta.url).href
 const COMMAND = join(CLONE, 'packages/conclave/bin/conclave.js')
 export const HAS_HANDLERS = existsSync(join(CLONE, 'packages/cluster/src/node/handlers'))
 export const HAS_STORES = ['host/src/s3', 'conclave/src/s3', 'conclave/src/library/s3'].some(folder =>
