@@ -15,7 +15,6 @@ export type { SecureOptions, ServerOptions } from './server-options.ts'
 export { apachePassword } from './state/apache-password.ts'
 export type { SnapshotForm } from './storage/compression/snapshot-form.ts'
 export { foreignFileIn } from './storage/data-folder.ts'
-export { lockHolder } from './storage/lock-file.ts'
 export {
   CorruptDataError,
   DataFolderError,

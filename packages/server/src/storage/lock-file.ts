@@ -1,11 +1,4 @@
-import {
-  explainOwner,
-  findFolderOwner,
-  FolderLock,
-  type Disk,
-  type Platform,
-  type ProcessIdentity,
-} from '@conclave/core'
+import { explainOwner, FolderLock, type Disk, type Platform } from '@conclave/core'
 import { DataFolderLockedError } from './storage-errors.ts'
 
 type LockPlatform = Pick<Platform, 'clock' | 'disk' | 'random'>
@@ -75,15 +68,4 @@ export function fencedDisk(disk: Disk, checkOwner: () => void): Disk {
     syncFolder: path => disk.syncFolder(path),
     freeBytes: path => disk.freeBytes(path),
   }
-}
-
-/**
- * Returns the live process that uses a data folder, or is starting or stopping on it. Returns `undefined` if
- * there is none in this container, or no folder. Changes nothing.
- *
- * @internal
- */
-export async function lockHolder(disk: Disk, folder: string): Promise<ProcessIdentity | undefined> {
-  const owner = await findFolderOwner(disk, folder)
-  return owner?.verdict === 'here' ? owner : undefined
 }

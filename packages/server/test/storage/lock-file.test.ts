@@ -1,8 +1,8 @@
-import { nodePlatform, ownIdentity, type Clock, type Disk } from '@conclave/core'
+import { findFolderOwner, nodePlatform, ownIdentity, type Clock, type Disk } from '@conclave/core'
 import { SimulatedDisk } from '@conclave/testing'
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { LockFile, lockHolder } from '../../src/storage/lock-file.ts'
+import { LockFile } from '../../src/storage/lock-file.ts'
 import { readFile } from '../../src/storage/read-file.ts'
 
 const FOLDER = '/data'
@@ -79,7 +79,7 @@ describe('lock file', () => {
       message: `the lock file ${path('newer')} has format version 2, and this Conclave knows only up to 1; upgrade Conclave`,
     }
     await expect(LockFile.acquire(platform, FOLDER)).rejects.toMatchObject(refusal)
-    await expect(lockHolder(disk, FOLDER)).rejects.toMatchObject(refusal)
+    await expect(findFolderOwner(disk, FOLDER)).rejects.toMatchObject(refusal)
     expect(await disk.list(FOLDER)).toHaveLength(2)
   })
 
@@ -93,18 +93,18 @@ describe('lock file', () => {
     await lock.release()
   })
 
-  test('lock file - lockHolder names the holder and removes nothing', async () => {
+  test('lock file - findFolderOwner names the holder and removes nothing', async () => {
     const disk = await newDisk()
-    expect(await lockHolder(disk, '/none')).toBeUndefined()
+    expect(await findFolderOwner(disk, '/none')).toBeUndefined()
     const { pid } = ownIdentity()
     await write(disk, 'old', JSON.stringify({ id: 'old', pid, startedAt: '2020-01-01T00:00:00.000Z' }))
     await write(disk, 'torn', '')
-    expect(await lockHolder(disk, FOLDER)).toBeUndefined()
+    expect(await findFolderOwner(disk, FOLDER)).toBeUndefined()
     expect(await disk.list(FOLDER)).toHaveLength(2)
     const lock = await LockFile.acquire({ ...nodePlatform, clock, disk }, FOLDER)
-    expect(await lockHolder(disk, FOLDER)).toMatchObject({ pid })
+    expect(await findFolderOwner(disk, FOLDER)).toMatchObject({ pid, verdict: 'here' })
     await lock.release()
-    expect(await lockHolder(disk, FOLDER)).toBeUndefined()
+    expect(await findFolderOwner(disk, FOLDER)).toBeUndefined()
   })
 
   test('full disk - an incomplete file is removed', async () => {
