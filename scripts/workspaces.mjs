@@ -1,6 +1,6 @@
 // What the scripts that make packages know about the workspaces.
 
-import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
@@ -18,21 +18,12 @@ export function manifestOf(name) {
   return JSON.parse(readFileSync(join(root, 'packages', name, 'package.json'), 'utf8'))
 }
 
-/** Returns the files that users get of a workspace, relative to its folder and with `/`. */
+/** Returns the files that a workspace's manifest lists, relative to its folder and with `/`. */
 export function releasedFiles(name) {
   const folder = join(root, 'packages', name)
   const filesAt = path =>
     statSync(join(folder, path)).isDirectory()
       ? readdirSync(join(folder, path)).flatMap(entry => filesAt(`${path}/${entry}`))
       : [path]
-  return manifestOf(name)
-    .files.flatMap(filesAt)
-    .filter(file => !isLeftover(folder, file))
-}
-
-/** `tsc` leaves its own notes in `dist`, and the output of deleted sources. Only its output has declarations. */
-function isLeftover(folder, file) {
-  const stem = /^dist\/(.*)\.(?:d\.ts|js|js\.map)$/.exec(file)?.[1]
-  if (stem === undefined) return file.endsWith('.tsbuildinfo')
-  return existsSync(join(folder, 'dist', `${stem}.d.ts`)) && !existsSync(join(folder, 'src', `${stem}.ts`))
+  return manifestOf(name).files.flatMap(filesAt)
 }

@@ -2,6 +2,7 @@ import { readdirSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import { parseAst } from 'vitest/node'
 import { CONTAINED } from '../../scripts/workspaces.mjs'
+import { ENTRY_POINTS } from './entry-points.ts'
 import { readText, root } from './repository.ts'
 
 /** A symbol or a public member, and whether it has a doc comment. */
@@ -22,6 +23,9 @@ export interface DeclaredSymbol extends Declared {
    * The classes and interfaces that it extends or implements. Members documented there need no comment here.
    */
   readonly bases: readonly string[]
+  /** The compiled file with its declaration, and that declaration. */
+  readonly file: string
+  readonly node: object
 }
 
 type Statement = ReturnType<typeof parseAst>['body'][number]
@@ -31,10 +35,12 @@ type Member =
   | Class['body']['body'][number]
   | Extract<Declaration, { type: 'TSInterfaceDeclaration' }>['body']['body'][number]
 
-/** Returns what a package declares and exports, according to the compiled `index.ts`. A private package uses that of `conclave`. */
+/** Returns what a package declares and exports. `conclave` and its private packages export through the entry points. */
 export function publicSymbolsOf(folder: string): readonly DeclaredSymbol[] {
-  const exported = exportsOf(`packages/${CONTAINED.includes(folder) ? 'conclave' : folder}/dist/index.d.ts`)
-  return exported.filter(({ source }) => source.startsWith(`packages/${folder}/`))
+  const files = ['conclave', ...CONTAINED].includes(folder)
+    ? ENTRY_POINTS.map(({ declarations }) => declarations)
+    : [`packages/${folder}/dist/index.d.ts`]
+  return files.flatMap(exportsOf).filter(({ source }) => source.startsWith(`packages/${folder}/`))
 }
 
 /**
@@ -52,7 +58,9 @@ export function exportsOf(file: string): readonly DeclaredSymbol[] {
         members: [],
         bases: [],
       }
-      return [{ ...namespace, ...commentAt(text, statement.start), source: sourceOf(file) }]
+      return [
+        { ...namespace, ...commentAt(text, statement.start), source: sourceOf(file), file, node: statement },
+      ]
     }
     if (statement.type !== 'ExportNamedDeclaration') return []
     if (statement.declaration !== null) return declared(file, statement.start, statement.declaration)
@@ -73,7 +81,9 @@ export function exportsOf(file: string): readonly DeclaredSymbol[] {
 
 const exportsByFile = new Map<string, readonly DeclaredSymbol[]>()
 
-function importedFrom(file: string, specifier: string): readonly DeclaredSymbol[] {
+/** Returns nothing for the modules of Node.js and of other people. */
+export function importedFrom(file: string, specifier: string): readonly DeclaredSymbol[] {
+  if (!/^(\.|@conclave\/)/.test(specifier)) return []
   const [, folder, entry = 'index'] = /^@conclave\/(\w+)(?:\/([\w/-]+))?$/.exec(specifier) ?? []
   const target =
     folder === undefined
@@ -96,7 +106,7 @@ export function allSymbolsOf(folder: string): readonly DeclaredSymbol[] {
   return files.filter(file => file.endsWith('.d.ts')).flatMap(file => declarationsIn(join(dist, file)))
 }
 
-function declarationsIn(file: string): readonly DeclaredSymbol[] {
+export function declarationsIn(file: string): readonly DeclaredSymbol[] {
   return parseAst(readText(file), { lang: 'ts' }).body.flatMap(statement => {
     if (statement.type === 'ExportNamedDeclaration') {
       return statement.declaration === null ? [] : declared(file, statement.start, statement.declaration)
@@ -108,7 +118,14 @@ function declarationsIn(file: string): readonly DeclaredSymbol[] {
 
 function declared(file: string, start: number, declaration: Declaration): readonly DeclaredSymbol[] {
   const text = readText(file)
-  const symbol = { ...commentAt(text, start), source: sourceOf(file), members: [], bases: [] }
+  const symbol = {
+    ...commentAt(text, start),
+    source: sourceOf(file),
+    members: [],
+    bases: [],
+    file,
+    node: declaration,
+  }
   switch (declaration.type) {
     case 'VariableDeclaration':
       return declaration.declarations.map(({ id }) => ({ ...symbol, name: nameOf(id), kind: 'constant' }))
@@ -153,7 +170,7 @@ function nameOf(node: object | null): string {
   return ''
 }
 
-function commentAt(text: string, start: number): { isDocumented: boolean; comment: string } {
+export function commentAt(text: string, start: number): { isDocumented: boolean; comment: string } {
   const before = text.slice(0, start).trimEnd()
   if (!before.endsWith('*/')) return { isDocumented: false, comment: '' }
   const lines = before.slice(before.lastIndexOf('/**') + 3, -2)

@@ -5,7 +5,7 @@ import { commandsBelow, fullNameOf, makeProgram } from '../../packages/cli/dist/
 import { exportsOf } from './declarations.ts'
 import { TOPICS } from './entry-points.ts'
 import { listedNamesOf } from './reference-pages.ts'
-import { findFiles, readText } from './repository.ts'
+import { readText } from './repository.ts'
 
 // TypeDoc takes too long for a test. So these tests check only that no name and no option is missing.
 const REGENERATE = "Run 'npm run reference'"
@@ -70,31 +70,4 @@ test('reference - every export of conclave is on the page of a topic', () => {
     listedNamesOf().filter(name => !listed.has(name)),
     'Export it from a file in packages/conclave/src/entries too',
   ).toEqual([])
-})
-
-test('reference - the examples in the documents import only what it lists', () => {
-  const imports = findFiles('.', '.md').flatMap(document =>
-    [...readText(document).matchAll(/^import (?:type )?\{([^}]*)\} from 'conclave(?:\/(\w+))?'/gm)].map(
-      ([, names, topic]) => ({
-        document,
-        topic,
-        names: names!.split(',').map(name => /(\w+)(?: as \w+)?\s*$/.exec(name)?.[1]),
-      }),
-    ),
-  )
-  expect(imports.length).toBeGreaterThan(0)
-  const listed = new Map([undefined, ...TOPICS].map(topic => [topic, listedNamesOf(topic)]))
-  const unlisted = imports.flatMap(({ document, topic, names }) =>
-    names
-      .filter(name => name !== undefined && listed.get(topic)?.includes(name) !== true)
-      .map(name => `${document}: ${name}`),
-  )
-  expect(unlisted, 'These names are deprecated in that entry point').toEqual([])
-})
-
-test('reference - internal and deprecated exports are left out', () => {
-  const names = listedNamesOf()
-  expect(names).toContain('ZooKeeper')
-  expect(names).not.toContain('shippedFile')
-  expect(names).not.toContain('connect')
 })

@@ -84,11 +84,11 @@ test('install - the package names all its code for tools that copy files without
 
 test('install - a stack names the functions, and leads to readable lines', async () => {
   project.write({
-    'stack.js': `import { parseConnectString } from 'conclave/client'
-      try { parseConnectString('') } catch (error) { console.log(error.stack) }`,
+    'stack.js': `import { ZooKeeper } from 'conclave/client'
+      await ZooKeeper.connect('localhost:port').catch(error => console.log(error.stack))`,
   })
   const stack = (await project.run([process.execPath, 'stack.js'])).join('\n')
-  const [, url, line] = /at parseConnectString \((.*lib\/client.*):(\d+):\d+\)/.exec(stack)!
+  const [, url, line] = /at \w+ \((.*lib\/client.*):(\d+):\d+\)/.exec(stack)!
   expect(readFileSync(new URL(url!), 'utf8').split('\n')[Number(line) - 1]).toMatch(/^\t+\S.{0,200}$/)
 })
 

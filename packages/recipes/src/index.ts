@@ -45,7 +45,12 @@ export * from './lock.ts'
 export { isSameHost, successorAmong, wasNamed } from './election-rule.ts'
 export { isInOffice, type Candidate, type Leader } from './observe-election.ts'
 export { decodeAssignment, type Assignment } from './partitioner/assign.ts'
-export { PartitionMember, uniqueMemberName, type Writer } from './partitioner/partition-member.ts'
+export {
+  PartitionMember,
+  uniqueMemberName,
+  type OwnedPartition,
+  type Writer,
+} from './partitioner/partition-member.ts'
 export * from './partitioner/partitioner.ts'
 export * from './persistent-node.ts'
 export type { EndReason } from './queue/contender-machine.ts'

@@ -1,7 +1,7 @@
 import { messageOf, TimeoutError, type Clock, type Endpoint, type Network } from '@conclave/core'
 import { ConnectionLossError } from '../errors.ts'
 
-/** What `askServer` needs of the platform. `ZooKeeper.platform` has it. @internal */
+/** What `askServer` needs of the platform. `ZooKeeper.platform` has it. */
 export interface AskPlatform {
   readonly network: Pick<Network, 'connect'>
   readonly clock: Clock

@@ -69,6 +69,7 @@ export class PersistentWatch implements AsyncIterableIterator<PersistentWatchEve
   #owedSince: bigint | undefined
   #isCatchingUp = false
 
+  /** Use `ZooKeeper.watch` instead. */
   constructor(
     zk: Operations,
     session: Session,

@@ -4,8 +4,6 @@ export {
   type AddOptions,
   AddUnknownError,
   Agent,
-  agentChannel,
-  type AgentChannel,
   type AgentEvents,
   type AgentInfo,
   type AgentNode,

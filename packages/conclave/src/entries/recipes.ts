@@ -5,7 +5,6 @@ export {
   type CacheEvents,
   type Candidate,
   Config,
-  CONFIG_ROOT,
   type ConfigList,
   type ConfigOptions,
   type ConfigVersion,

@@ -36,7 +36,6 @@ export {
   RawSession,
   type RawSessionOptions,
   type RequestHooks,
-  runningProcesses,
   runWithFaults,
   seededRandom,
   settle,

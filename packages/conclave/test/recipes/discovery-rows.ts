@@ -93,5 +93,4 @@ export const LOCAL_TO_DISCOVERY: readonly string[] = [
   ...['pick', 'reportFailure', 'reportSuccess', 'fetch'].map(name => `ServiceProvider.${name}`),
   ...['commandCheck', 'eventLoopCheck', 'httpCheck', 'tcpCheck', 'timeToLive'],
   ...['consistentHash', 'randomly', 'roundRobin', 'sameZoneFirst', 'sticky', 'weighted'],
-  ...['decodeInstance', 'encodeInstance'],
 ]

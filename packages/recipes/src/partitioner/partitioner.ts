@@ -16,8 +16,6 @@ import type { WaitOptions } from '../wait.ts'
 import { assign, decodeAssignment, type Assignment } from './assign.ts'
 import { PartitionMember, uniqueMemberName, type OwnedPartition, type Writer } from './partition-member.ts'
 
-export type { OwnedPartition }
-
 export interface PartitionerOptions {
   /** The number of partitions. */
   readonly partitions: number

@@ -14,7 +14,7 @@ export class QueuedRight<L extends Lease = Lease> {
   readonly #queue: Queue
   readonly #toLease: (lease: Lease, contender: Contender) => L
 
-  /** Sends no requests. Use the classes of the recipes instead. `toLease` adds what only this right offers. */
+  /** Sends no requests. Use `Lock` or another recipe instead. `toLease` adds what only this right offers. */
   constructor(zk: ZooKeeper, queue: Queue, toLease: (lease: Lease, contender: Contender) => L) {
     this.path = queue.path
     this.#zk = zk

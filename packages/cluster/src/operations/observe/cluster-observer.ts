@@ -64,6 +64,7 @@ export class ClusterObserver {
   #gathering: Timer | undefined
   #status: ClusterStatus | undefined
 
+  /** Use `Cluster.observe` instead. */
   constructor(options: ClusterObserverOptions) {
     this.#options = options
     this.#cache = new StatusCache(options.zk, options.layout)

@@ -32,8 +32,11 @@ export type ConclaveModuleOptions = WithAnyLogger<
 
 /** The options of `ConclaveModule.forRootAsync`, as in Nest's own modules. */
 export interface ConclaveModuleAsyncOptions {
+  /** The modules that export the providers of `inject`. */
   readonly imports?: readonly unknown[] | undefined
+  /** The providers that `useFactory` receives, in this order. */
   readonly inject?: readonly unknown[] | undefined
+  /** Returns the options of the connection. */
   readonly useFactory: (...injected: never[]) => ConclaveModuleOptions | Promise<ConclaveModuleOptions>
 }
 
@@ -42,6 +45,7 @@ export interface ConclaveModuleAsyncOptions {
  * once. It connects before the app's providers are created, and disconnects after their last shutdown hook.
  */
 export class ConclaveModule {
+  /** Connects with these options. */
   static forRoot(options: ConclaveModuleOptions = {}): { readonly module: typeof ConclaveModule } {
     return ConclaveModule.forRootAsync({ useFactory: () => options })
   }
