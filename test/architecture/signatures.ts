@@ -14,6 +14,7 @@ export interface Use {
   readonly role: 'base' | 'result' | 'parameter' | 'field'
 }
 
+// oxlint-disable-next-line typescript/no-explicit-any -- The walk reads the fields of every kind of node.
 type SyntaxNode = Readonly<Record<string, any>>
 
 const CALLABLE = /^(TSDeclareFunction|TSMethodSignature|TSEmptyBodyFunctionExpression)$/

@@ -107,10 +107,7 @@ test('install - a name has one value, whatever the entry point and the kind of i
       }
     }`
   project.write({ 'values.js': script })
-  // The protocol's `closeSession` is a record, and the client's is a function.
-  expect(new Set(await project.run([process.execPath, 'values.js']))).toEqual(
-    new Set(['conclave/protocol closeSession']),
-  )
+  expect(await project.run([process.execPath, 'values.js'])).toEqual([])
 })
 
 const COMMONJS_PROGRAM = `
