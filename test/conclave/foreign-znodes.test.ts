@@ -1,5 +1,6 @@
 // Commands on servers that have other znodes than those of a cluster.
 
+import { CREATOR_ALL_ACL } from 'conclave/client'
 import { expect } from 'vitest'
 import { outputOf, test } from '../support/stage.ts'
 
@@ -21,7 +22,6 @@ test('commands - locks passes znodes that it may not read', async ({ stage }) =>
   const [{ Lock }, { zk }] = [await stage.library(), await stage.connect()]
   await new Lock(zk, '/report').acquire()
   const owner = await stage.connect({ cluster: 'other', auth: [{ scheme: 'digest', auth: 'ada:secret' }] })
-  for (const name of 'abcdefg')
-    await owner.zk.create(`/${name}`, '', { acl: (await stage.library()).CREATOR_ALL_ACL })
+  for (const name of 'abcdefg') await owner.zk.create(`/${name}`, '', { acl: CREATOR_ALL_ACL })
   expect(await (await outputOf(stage.conclave('locks --json'))).includes('"/report"')).toEqual(true)
 })
