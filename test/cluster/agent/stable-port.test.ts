@@ -4,6 +4,9 @@ import { ask, HANG, isRunning, nextExit, useScenes, web } from './scene.ts'
 
 const open = useScenes()
 
+/** For programs whose responses never end, because Node.js then sends no answer to `HEAD /`. */
+const WITHOUT_HEAD = { rollback: false }
+
 /** Neither program handles signals. */
 const SLOW =
   "require('http').createServer((_, response) => setTimeout(() => response.end(String(process.pid)), 100)).listen(process.env.PORT, '127.0.0.1');"
@@ -104,6 +107,7 @@ test('stable port - an endless response delays a stop only for the grace period'
   const agent = await start(['node', '-e', web("'x'").replace('.end', '.write')], {
     listen: { port },
     graceMs: 200,
+    ...WITHOUT_HEAD,
   })
   await untilUp(1)
   const response = await fetch(`http://127.0.0.1:${port}`)
@@ -115,7 +119,7 @@ test('stable port - a stopping agent refuses connections while its requests drai
   const { agent: start, copies, untilUp } = await open()
   const port = await freePort()
   const program = web("(process.once('SIGUSR2', () => response.end('b')), 'a')").replace('.end', '.write')
-  const agent = await start(['node', '-e', program], { listen: { port } })
+  const agent = await start(['node', '-e', program], { listen: { port }, ...WITHOUT_HEAD })
   const [copy] = await untilUp(1)
   const response = await fetch(`http://127.0.0.1:${port}`)
   const closing = agent.close()
@@ -128,7 +132,7 @@ test('stable port - a stopping agent refuses connections while its requests drai
 
 test('stable port - explains a program that ignores PORT, and a port that is in use', async () => {
   const { agent: start } = await open()
-  const listen = { port: await freePort() }
+  const listen = { port: await freePort(), connectedPath: false }
   const agent = await start(['node', '-e', HANG], { listen, healing: { startTimeoutMs: 500 } })
   expect((await nextExit(agent)).problem).toContain('does not listen on port')
   expect(await ask(listen.port)).toBe('no replica is healthy\n')
@@ -192,7 +196,7 @@ test('memory limit - the last healthy copy keeps serving during the trial of a r
 
 test('stable port - logs its last failures at a stop', async () => {
   const { agent: start } = await open()
-  const listen = { port: await freePort() }
+  const listen = { port: await freePort(), connectedPath: false }
   const lines: unknown[] = []
   const agent = await start(['node', '-e', HANG], {
     listen,
