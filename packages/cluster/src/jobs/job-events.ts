@@ -5,7 +5,7 @@ import { ignoring } from '../base/znodes/ignoring.ts'
 import { lastRecord } from './job-ending.ts'
 import { ServiceLink } from '../base/link/service-link.ts'
 import type { EventsAnswer, EventsQuestion, TaskEvent } from '../base/tasks/task-event.ts'
-import { reviewOptions } from '../base/tasks/ignored-options.ts'
+import { checkStrictly } from '../base/tasks/strict-options.ts'
 
 export interface EventsOptions {
   /** Whether to wait for further events until the end of the job or of the queued task. Default `true`. */
@@ -59,7 +59,7 @@ export async function* taskEvents(
   untilOver: (signal: AbortSignal) => Promise<unknown>,
   options: EventsOptions,
 ): AsyncGenerator<TaskEvent, void, undefined> {
-  reviewOptions('events', options, OPTIONS)
+  checkStrictly('events', options, OPTIONS)
   const { follow = true, signal } = options
   const ended = new AbortController()
   const reading = new JobReading(source, await source.network.open(), id)

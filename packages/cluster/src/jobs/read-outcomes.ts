@@ -11,7 +11,7 @@ import type { ValueReference } from '../storage/values/value-reference.ts'
 import type { ParsedResult } from '../base/znodes/segment.ts'
 import { TaskEndCode } from './checkpoint.ts'
 import { CorruptJobError, type JobRecord } from './job-record.ts'
-import { reviewOptions } from '../base/tasks/ignored-options.ts'
+import { checkStrictly } from '../base/tasks/strict-options.ts'
 
 /** The results of a job, from the servers or from a hub. */
 export interface ReadableJob {
@@ -30,7 +30,7 @@ export function readOutcomes<Output>(
   job: ReadableJob,
   options: ResultOptions,
 ): AsyncGenerator<TaskOutcome<Output>, void, undefined> {
-  reviewOptions('outcomes', options, RESULT_OPTIONS)
+  checkStrictly('outcomes', options, RESULT_OPTIONS)
   const outcomes = asTheyArrive<Output>(job, options.signal)
   return options.ordered === true ? inOrder(outcomes) : outcomes
 }

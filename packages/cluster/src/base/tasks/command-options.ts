@@ -1,5 +1,4 @@
-import { checkOptions } from '@conclave/core'
-import { warnOfIgnored } from './ignored-options.ts'
+import { checkStrictly } from './strict-options.ts'
 
 const OPTIONS = {
   drain: { signal: true },
@@ -46,8 +45,7 @@ export type OperatorCommand = keyof typeof OPTIONS
 
 /** Throws `UsageError`. Returns the options that the command knows, because only those can travel to a hub. */
 export function commandOptions<Options extends object>(command: OperatorCommand, options: Options): Options {
-  checkOptions(command, options, OPTIONS[command])
-  warnOfIgnored(command, options, OPTIONS[command])
+  checkStrictly(command, options, OPTIONS[command])
   const names = Object.keys(OPTIONS[command])
   return Object.fromEntries(names.map(name => [name, Reflect.get(options, name)])) as Options
 }

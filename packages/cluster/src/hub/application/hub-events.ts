@@ -1,7 +1,7 @@
 import type { EventsOptions } from '../../jobs/job-events.ts'
 import type { TaskEvent } from '../../base/tasks/task-event.ts'
 import type { HubRequestOptions, HubRequests } from './hub-requests.ts'
-import { reviewOptions } from '../../base/tasks/ignored-options.ts'
+import { checkStrictly } from '../../base/tasks/strict-options.ts'
 
 /** Yields the events of a job or a task. After an outage, the hub begins again, so this skips what each worker has said. */
 export async function* hubEvents(
@@ -11,7 +11,7 @@ export async function* hubEvents(
   options: EventsOptions,
   more: HubRequestOptions = {},
 ): AsyncGenerator<TaskEvent, void, undefined> {
-  reviewOptions('events', options, { follow: true, signal: true })
+  checkStrictly('events', options, { follow: true, signal: true })
   const latestMs = new Map<string, number>()
   let seenMs = new Map<string, number>()
   const mayRepeat = (): boolean => ((seenMs = new Map(latestMs)), true)

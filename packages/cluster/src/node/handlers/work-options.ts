@@ -4,7 +4,7 @@ import type { TaskMiddleware } from '../../base/tasks/middleware.ts'
 import type { CloseWorkerOptions, WorkOptions } from '../../base/tasks/queue-worker.ts'
 import { isLabels } from '../../base/tasks/task-options.ts'
 import { NODE_SETTINGS, type NodeSettings } from './node-calls.ts'
-import { reviewOptions, warnOfIgnored } from '../../base/tasks/ignored-options.ts'
+import { checkStrictly } from '../../base/tasks/strict-options.ts'
 
 const OPTIONS: readonly string[] = [
   'concurrency',
@@ -76,9 +76,10 @@ export function checkConcurrency(concurrency: number): void {
 /** Throws `UsageError`. `close` is often a listener, and then gets the name of a signal or a similar argument. */
 export function closeTimeoutOf(options: CloseWorkerOptions | boolean): number | undefined {
   if (options === true) return 0
-  if (typeof options === 'number' && options > MAX_EXIT_CODE) warnOfIgnored('close', options)
+  if (typeof options === 'number' && options > MAX_EXIT_CODE)
+    throw new UsageError(`close takes an object of options; write close({ timeoutMs: ${options} })`)
   if (typeof options !== 'object' || options === null) return undefined
-  reviewOptions('close', options, { timeoutMs: true })
+  checkStrictly('close', options, { timeoutMs: true })
   const { timeoutMs } = options
   if (timeoutMs === undefined || (typeof timeoutMs === 'number' && timeoutMs >= 0)) return timeoutMs
   throw new UsageError(`timeoutMs is ${timeoutMs}; it must be a number of milliseconds from 0`)

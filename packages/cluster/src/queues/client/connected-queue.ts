@@ -51,7 +51,7 @@ import type {
 } from './queue.ts'
 import { TaskHandle, type QueuedTask } from './queued-task.ts'
 import { TaskPreparer, withTrace, type PreparedTask } from './task-preparer.ts'
-import { reviewOptions, warnOfIgnored } from '../../base/tasks/ignored-options.ts'
+import { checkStrictly, waitOptionsError } from '../../base/tasks/strict-options.ts'
 
 /** The longest time between two questions of `drained`. */
 const MAX_POLL_MS = 50
@@ -208,7 +208,7 @@ export class ConnectedQueue<Tasks> implements Queue<Tasks> {
     options: AddManyOptions<ValueEncoding>,
     { trace, turn }: { readonly trace: string | undefined; readonly turn: Turn },
   ): Promise<QueuedTask<Output>[]> {
-    reviewOptions('addMany', options, { encoding: true, signal: true })
+    checkStrictly('addMany', options, { encoding: true, signal: true })
     checkTaskOptions('addMany', { encoding: options.encoding })
     const { openAdds } = this.#connection
     openAdds.assertRoom()
@@ -255,7 +255,7 @@ export class ConnectedQueue<Tasks> implements Queue<Tasks> {
     changes: QueueChanges,
     options: { readonly signal?: AbortSignal | undefined } = {},
   ): Promise<void> {
-    reviewOptions('configure', options, { signal: true })
+    checkStrictly('configure', options, { signal: true })
     if (changes === null || ['undefined', 'function', 'symbol'].includes(typeof changes))
       throw new UsageError('configure needs an object of settings')
     for (const [name, value] of Object.entries(changes)) {
@@ -299,7 +299,7 @@ export class ConnectedQueue<Tasks> implements Queue<Tasks> {
   }
 
   async backlogByKey(options: LimitOptions = {}): Promise<readonly KeyBacklog[]> {
-    reviewOptions('backlogByKey', options, { limit: true })
+    checkStrictly('backlogByKey', options, { limit: true })
     const limit = limitOf(options, 10)
     return this.#connection.askCurrent({ type: 'backlogByKey', queue: this.name, limit }, waitOf(options))
   }
@@ -311,11 +311,11 @@ export class ConnectedQueue<Tasks> implements Queue<Tasks> {
   }
 
   retryDead(options?: WaitOptions): Promise<number> {
-    return this.#inBulk(options, own => this.#bulk.applyToDead('retry', own))
+    return this.#applyToDead('retry', options)
   }
 
   discardDead(options?: WaitOptions): Promise<number> {
-    return this.#inBulk(options, own => this.#bulk.applyToDead('discard', own))
+    return this.#applyToDead('discard', options)
   }
 
   cancelAll(filter: TaskQuery, options?: BulkOptions): Promise<number> {
@@ -350,6 +350,12 @@ export class ConnectedQueue<Tasks> implements Queue<Tasks> {
     return this.#inBulk(options, own => this.#bulk.remove(own))
   }
 
+  #applyToDead(type: 'retry' | 'discard', options: WaitOptions | undefined): Promise<number> {
+    const error = waitOptionsError(`${type}Dead`, options)
+    if (error !== undefined) return Promise.reject(error)
+    return this.#inBulk(waitOf(options ?? {}), own => this.#bulk.applyToDead(type, own))
+  }
+
   /** A bulk action is shed as a whole, because its first steps may already have been applied. */
   #inBulk<Options extends WaitOptions>(
     options: Options | undefined,
@@ -364,7 +370,8 @@ export class ConnectedQueue<Tasks> implements Queue<Tasks> {
   }
 
   drained(options: WaitOptions = {}): Promise<void> {
-    warnOfIgnored('drained', options)
+    const error = waitOptionsError('drained', options)
+    if (error !== undefined) return Promise.reject(error)
     const { clock } = this.#connection.source.platform
     const poll = async (signal: AbortSignal | undefined): Promise<void> => {
       for (let delayMs = 1; ; delayMs = Math.min(2 * delayMs, MAX_POLL_MS)) {

@@ -8,7 +8,7 @@ import type { QueueFailure } from '../model/views.ts'
 import type { Change, FeedTopic } from '../model/questions.ts'
 import type { QueueConnection } from './queue-connection.ts'
 import { resultOf } from './task-info.ts'
-import { reviewOptions } from '../../base/tasks/ignored-options.ts'
+import { checkStrictly } from '../../base/tasks/strict-options.ts'
 
 /** A slow reader of `failures` misses the failures beyond this backlog. */
 const MAX_UNREAD_FAILURES = 10_000
@@ -20,7 +20,7 @@ export function queueEvents(
   queue: string,
   options: QueueEventsOptions,
 ): AsyncIterableIterator<Event> {
-  reviewOptions('events', options, { results: true, progress: true, signal: true })
+  checkStrictly('events', options, { results: true, progress: true, signal: true })
   const { results = false, progress = false, signal } = options
   checkByRules('events', { results, progress }, { results: FLAG, progress: FLAG })
   return follow(connection, { queue, results, progress }, signal)
@@ -32,7 +32,7 @@ export function queueFailures(
   queue: string | undefined,
   options: Pick<QueueEventsOptions, 'signal'>,
 ): AsyncIterableIterator<QueueFailure> {
-  reviewOptions('failures', options, { signal: true })
+  checkStrictly('failures', options, { signal: true })
   connection.assertOpen()
   const events = follow(connection, { queue, onlyFailures: true }, options.signal)
   const onReturn = (): void => void events.return!()

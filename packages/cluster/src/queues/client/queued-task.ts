@@ -27,7 +27,7 @@ import {
 } from './task-changes.ts'
 import { infoOf } from './task-info.ts'
 import { awaitReference, formatReference, resolveReference, type TaskReference } from './task-reference.ts'
-import { reviewOptions, warnOfIgnored } from '../../base/tasks/ignored-options.ts'
+import { checkStrictly, waitOptionsError } from '../../base/tasks/strict-options.ts'
 
 const MAX_EVENT_CHARS = 512
 
@@ -130,13 +130,16 @@ export class TaskHandle<Output> implements QueuedTask<Output> {
   }
 
   result(options?: WaitOptions): Promise<Output> {
-    warnOfIgnored('result', options)
+    const error = waitOptionsError('result', options)
+    if (error !== undefined) return Promise.reject(error)
     const isLimited = (options?.timeoutMs ?? options?.signal) !== undefined
     const id = this.#id
     if (typeof id === 'string') return outsideRequests(() => this.#resultByAddress(options ?? {}, isLimited))
     if (!isTaskThread()) return this.#result(id, options, isLimited)
     const target = { task: id, isLimited: options?.timeoutMs !== undefined }
-    return waitLending(target, options?.signal, signal => this.#result(id, { ...options, signal }, isLimited))
+    return waitLending(target, options?.signal, signal =>
+      this.#result(id, { timeoutMs: options?.timeoutMs, signal }, isLimited),
+    )
   }
 
   #resultByAddress(options: WaitOptions, isLimited: boolean): Promise<Output> {
@@ -174,7 +177,7 @@ export class TaskHandle<Output> implements QueuedTask<Output> {
   }
 
   async *events(options: EventsOptions = {}): AsyncGenerator<TaskEvent, void, undefined> {
-    reviewOptions('events', options, { follow: true, signal: true })
+    checkStrictly('events', options, { follow: true, signal: true })
     const { id, history = [] } = await this.#view({ signal: options.signal })
     const untilOver = (signal: AbortSignal): Promise<unknown> =>
       this.#connection.result(id, { signal }).catch((error: unknown) => {
@@ -229,7 +232,7 @@ export class TaskHandle<Output> implements QueuedTask<Output> {
   }
 
   async remove(options: WaitOptions = {}): Promise<boolean> {
-    reviewOptions('remove', options, { timeoutMs: true, signal: true })
+    checkStrictly('remove', options, { timeoutMs: true, signal: true })
     const by = currentActor()
     try {
       const id = await resolveReference(this.#connection, this.#id, options)
@@ -244,7 +247,7 @@ export class TaskHandle<Output> implements QueuedTask<Output> {
   }
 
   async send(event: string, value?: unknown, options: SendOptions = {}): Promise<void> {
-    reviewOptions('send', options, { encoding: true, signal: true })
+    checkStrictly('send', options, { encoding: true, signal: true })
     if (typeof event !== 'string' || event === '' || event.length > MAX_EVENT_CHARS)
       throw new UsageError(`the name of an event must be a string of 1 to ${MAX_EVENT_CHARS} characters`)
     const line = encodeValue(value, 'value', options.encoding)

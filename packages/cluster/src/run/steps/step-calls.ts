@@ -25,7 +25,7 @@ import type {
 import type { Restart } from '../../base/tasks/step-request.ts'
 import { encodeValue, type ValueEncoding } from '../../base/tasks/value-encoding.ts'
 import type { ChildCall, JobCall, StepCall } from './replay-events.ts'
-import { reviewOptions } from '../../base/tasks/ignored-options.ts'
+import { checkStrictly } from '../../base/tasks/strict-options.ts'
 
 // These functions check the arguments of a task's calls. They throw `UsageError`.
 
@@ -110,7 +110,7 @@ export function sleepCall(name: string, ms: number): StepCall {
 
 export function eventCall(name: string, options: WaitForOptions = {}): StepCall {
   checkName('a wait', name)
-  reviewOptions('waitFor', options, { timeoutMs: true, event: true })
+  checkStrictly('waitFor', options, { timeoutMs: true, event: true })
   const { event = name, timeoutMs = DEFAULT_EVENT_TIMEOUT_MS } = options
   checkName('an event', event)
   return { kind: 'event', name, event, timeoutMs: periodOf(`timeoutMs of the wait '${name}'`, timeoutMs) }

@@ -19,7 +19,7 @@ import { parsedResultsOf, type JobAnswer, type JobQuestion } from '../job-questi
 import type { JobPorts } from '../steps/replay.ts'
 import type { JobCall } from '../steps/replay-events.ts'
 import type { RunningAttempt } from './attempt.ts'
-import { reviewOptions } from '../../base/tasks/ignored-options.ts'
+import { checkStrictly } from '../../base/tasks/strict-options.ts'
 
 /** The limits of one message with inputs. The node handles it without a pause. */
 const BATCH_INPUTS = 4_096
@@ -90,7 +90,7 @@ export class ThreadJobs {
 
   #open(summary: JobSummary): MappedJob<unknown> {
     const outcomes = (options: ResultOptions = {}): AsyncGenerator<TaskOutcome<unknown>, void, undefined> => {
-      reviewOptions('outcomes', options, RESULT_OPTIONS)
+      checkStrictly('outcomes', options, RESULT_OPTIONS)
       const stored = this.#read(summary.id, options.signal)
       return options.ordered === true ? inOrder(stored) : stored
     }
