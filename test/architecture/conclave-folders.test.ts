@@ -9,7 +9,6 @@ import { importsOf, packages } from './repository.ts'
 const LAYERS = {
   host: [
     'base',
-    'defaults',
     'modules',
     'windows',
     's3',
