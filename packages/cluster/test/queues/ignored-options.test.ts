@@ -65,7 +65,7 @@ test('options - no method ignores one silently, and a context is no mistake', ()
     warning.mockClear()
     for (const _ of [1, 2]) await queue.list({ limit: 1, skip: 1, offset: -1 } as never)
     for (const argument of ['SIGTERM', 255]) await worker.close(argument as never)
-    expect(() => worker.close(256 as never)).toThrow('write close({ timeoutMs: 256 })')
+    expect(await refusalOf(worker.close(256 as never))).toContain('write close({ timeoutMs: 256 })')
     expect(warning.mock.calls.map(([message]) => message)).toEqual([
       expect.stringContaining("list has no option 'skip'"),
       'list ignores its offset; it must be a whole number from 0',
