@@ -1,7 +1,7 @@
 // @module-tag quick
 
 import { expect, test } from 'vitest'
-import { CONCLAVE_VERSION } from '../../packages/cluster/dist/base/members/version.js'
+import { CONCLAVE_VERSION } from '../../packages/core/dist/release.js'
 import { RELEASES } from '../../scripts/releases.mjs'
 import { findFiles, packages, readText } from './repository.ts'
 

@@ -6,6 +6,7 @@ import { startAgent } from 'conclave'
 import { expect, test } from 'vitest'
 import { conclave, start } from './support/command.ts'
 import { hubScene } from './support/scene.ts'
+import { agentRecord } from '../../packages/cluster/test/support/agent-records.ts'
 
 const tokenOf = (url: string) => /conclave_[\w-]+/.exec(url)![0]
 const told = (child, pattern: RegExp) => eventually(() => pattern.exec(child.stderr)?.[1])
@@ -123,7 +124,7 @@ test('hub - invented agents do not take the last copy of a real agent', async ()
   const copies = async () => (await operator.status()).agents.find(({ pid }) => pid !== 1)?.nodes.length
   await operator.scale(2)
   await eventually(async () => (await copies()) === 2)
-  const record = JSON.stringify({ host: 'x', pid: 1, capacity: 1e6, nodes: ['a', 'b'] })
+  const record = JSON.stringify(agentRecord({ host: 'x', capacity: 1e6, nodes: ['a', 'b'] }))
   const invent = (id: string, acl?) =>
     zk.create(`/conclave/default/agents/${id}`, record, { mode: 'ephemeral', acl })
   await invent('hidden', [{ scheme: 'digest', id: 'nobody:x', perms: 31 }])

@@ -69,8 +69,6 @@ describe('storeless hubs', { timeout: 600_000 }, () => {
     await using hubs = new StorelessHubs()
     await using cluster = await hubs.found()
     const queue = cluster.queue('q')
-    expect((await hubs.operate('downgrade', '0.8.0')).stderr).toContain('its three hubs need a store first')
-    expect((await hubs.operate('downgrade', '0.9.0')).code).toBe(0)
     await hubs.kill(2)
     expect(await hubs.untilStatus('does not answer')).toContain('may not survive')
     const waiting = await cluster.queue('later').add('size', LARGE)
@@ -154,7 +152,6 @@ describe('storeless hubs', { timeout: 600_000 }, () => {
     expect(copies()).toBe(2)
 
     expect((await hubs.operate('store', 'set', hubs.pathOf('other'))).code).toBe(0)
-    expect((await hubs.operate('downgrade', '0.8.0')).code).toBe(0)
     await eventually(() => valuesIn(hubs.pathOf('other')).length === 1, PATIENCE)
     loseCopies()
     await cluster.queue('q').work({ size: text => text.length })

@@ -48,7 +48,7 @@ export function usesOfCommands(dataFolder: string): Readonly<Record<string, Use>
     topics: { args: ['list', '--json'], says: /\[/ },
     config: { args: ['list', '--json'], says: /[[{]/ },
     zk: { args: ['ls', '/'], says: /conclave/ },
-    downgrade: { args: ['0.4.0'], says: /is ready/ },
+    downgrade: { args: ['0.10.0'], says: /is ready/ },
     doctor: { args: [], says: /server/i },
     server: {
       args: ['--data-dir', 'second-server', '--port', '0'],

@@ -44,7 +44,7 @@ export function isUpForSpring(payload: unknown): boolean {
   return !isSpringPayload(payload) || /^(\s*|up)$/i.test(metadataOf(payload)[STATUS] ?? '')
 }
 
-/** Translates a record. The payload keeps its own fields, because releases before 0.5.0 do not know `given`. */
+/** Translates a record. The payload keeps its own fields, because other readers do not know `given`. */
 export function forSpring(record: SpringFields, metadata: Metadata): SpringFields {
   const { port, sslPort, payload } = record
   // Spring's class reads these two fields as strings.

@@ -128,7 +128,7 @@ export class ClusterMonitor {
     )
     const absences = new Map(workers.map(({ nodeId, absence }) => [nodeId, absence]))
     const nodes = view.nodes.map(node => ({ ...node, absence: absences.get(node.id) }))
-    const { backlog, downgradeObstacles } = this.#model.leaderReport ?? {}
+    const { backlog } = this.#model.leaderReport ?? {}
     const facts: ProblemFacts = {
       ...status,
       ...this.#serverFacts.current,
@@ -137,7 +137,6 @@ export class ClusterMonitor {
       mixedCode: view.mixedCode,
       store: view.store,
       backlog,
-      downgradeObstacles,
       queues: this.#queues.result,
       serviceProblems: this.serviceProblems.result,
       // The dashboard greets such a cluster with the first steps.

@@ -1,5 +1,5 @@
 import { X509Certificate } from 'node:crypto'
-import { hashOfToken } from '@conclave/core'
+import { CONCLAVE_VERSION, hashOfToken } from '@conclave/core'
 import { expect, test } from 'vitest'
 import {
   addSecret,
@@ -64,7 +64,13 @@ test('access - a damaged or newer record is refused, not replaced', () => {
 test('admission - needs the name, a good secret and a common version', () => {
   const secrets = parsePresets(`app:work:${secret},weak:work:sha256=${hashOfToken('password')}`, 'V')
   const hello = { name: 'app', secret, versions: [1, 2], laterField: true }
-  expect(admit(hello, secrets).answer).toEqual({ version: 1, grant: { name: 'app', scope: 'work' } })
+  expect(admit(hello, secrets).answer).toEqual({
+    version: 1,
+    release: CONCLAVE_VERSION,
+    grant: { name: 'app', scope: 'work' },
+  })
+  expect(admit({ ...hello, release: '0.10.0' }, secrets).secret).toBeDefined()
+  expect(admit({ ...hello, release: '0.9.0' }, secrets).answer.refusal?.code).toBe('OLD_RELEASE')
   const others = [
     { versions: [2] },
     { name: 'weak' },

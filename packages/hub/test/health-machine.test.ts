@@ -11,7 +11,7 @@ interface Faults extends Partial<Omit<Facts, 'node'>> {
   node?: Partial<NonNullable<Facts['node']>>
   clockMs?: number
   isDown?: boolean
-  isOld?: boolean
+  isMute?: boolean
   /** Changes how the hub sees the peers with these names. */
   sees?: Record<string, Partial<PeerFacts>>
 }
@@ -38,9 +38,9 @@ function hubs(count = 3, faults: Faults[] = []) {
   const history: Health['state'][][] = []
   let [healths, nowMs] = [[] as Health[], 0]
   const peerOf = (from: number, name: string, report: HealthReport | undefined): PeerFacts => {
-    const { isDown, isOld, clockMs = 0 } = faults[names.indexOf(name)] ?? {}
+    const { isDown, isMute, clockMs = 0 } = faults[names.indexOf(name)] ?? {}
     const told = { report, reaches: 'self' as const, aheadMs: clockMs - (faults[from]?.clockMs ?? 0) }
-    const answer = isDown ? { failure: `the hub ${name} does not answer` } : isOld ? {} : told
+    const answer = isDown ? { failure: `the hub ${name} does not answer` } : isMute ? {} : told
     return { name, nodeId: `hub@${name}`, ...answer, ...faults[from]?.sees?.[name] }
   }
   const pass = (seconds: number) => {
@@ -251,7 +251,7 @@ describe('health - a leader', () => {
     ['the peers lack the store', [OPEN, linkAndStore, linkAndStore]],
     ['the peers know no leader', [OPEN, noLeader, noLeader]],
     ['both peers are down', [OPEN, { isDown: true }, { isDown: true }]],
-    ['a peer runs 0.5.0', [OPEN, link, { isOld: true }]],
+    ['a peer has sent no report', [OPEN, link, { isMute: true }]],
   ])('stays if %s', (_, cut) => {
     const { pass, faults, resignations } = hubs()
     faults.push(...cut)
@@ -374,8 +374,8 @@ describe('health - a hub that has just started', () => {
   })
 })
 
-describe('health - beside hubs of 0.5.0', () => {
-  const mixed = () => hubs(3, [{ isOld: true }, { isOld: true }, {}])
+describe('health - beside hubs that have sent no report', () => {
+  const mixed = () => hubs(3, [{ isMute: true }, { isMute: true }, {}])
 
   test('an old hub is a spare while it is a candidate', () => {
     const { pass, faults } = mixed()

@@ -3,10 +3,19 @@ import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import { formatHubUrl, HubDialer, type TunnelStream } from '@conclave/client'
-import { deferred, nodeClock, preferredGroups, realClock, type Endpoint } from '@conclave/core'
+import {
+  CONCLAVE_VERSION,
+  deferred,
+  messageOf,
+  nodeClock,
+  preferredGroups,
+  realClock,
+  type Endpoint,
+} from '@conclave/core'
 import { eventually, FaultProxy, VirtualClock } from '@conclave/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { TICK_MS } from '../../client/src/hub/liveness.ts'
+import { refuseOldHub } from '../../cluster/src/hub/application/ask-hub-health.ts'
 import { addSecret, newAccess, pinsOf } from '../src/access/access-record.ts'
 import { newSecret } from '../src/access/secrets.ts'
 import { MAX_CLIENT_HELLO_BYTES, MAX_STRANGERS, openPort } from '../src/port/hub-port.ts'
@@ -53,6 +62,7 @@ async function portScene({ isStarting = false } = {}) {
     streams,
     intake,
     endpoint,
+    dialer: () => new HubDialer(urlOf(endpoint)),
     plain: () => stranger(connect(endpoint), 'connect'),
     secure: () => stranger(connectTls({ ...endpoint, ca: [], rejectUnauthorized: false }), 'secureConnect'),
     /** An application with one stream, which it does not read. */
@@ -127,6 +137,22 @@ test("hub's port - a client without a secret gets a refusal at most", async () =
   await (await scene.plain()).send('\x16 is no handshake')
   expect(scene.streams).toEqual([])
 })
+
+test.for([
+  ['HUB_VERSION', /^the hub runs Conclave 0.9.0 or older, .* upgrade to 0.10.0 first/],
+  ['FORBIDDEN', /^accepted$/],
+] as const)(
+  "hub's port - an application judges a hub that names no release, and answers health with %s",
+  async ([code, verdict]) => {
+    await using scene = await portScene()
+    const dialer = scene.dialer()
+    const judging = refuseOldHub(dialer, new AbortController().signal).then(() => 'accepted', messageOf)
+    const stream = await eventually(() => scene.streams.pop())
+    stream.destroy({ code, message: 'no' })
+    expect(await judging).toMatch(verdict)
+    expect(dialer.hubRelease).toBe(CONCLAVE_VERSION)
+  },
+)
 
 test("hub's port - a client without a secret stays for ten seconds", async () => {
   await using scene = await portScene()

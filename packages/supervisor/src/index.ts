@@ -1,6 +1,5 @@
 export type { AgentEvents, AgentNode } from './agent-events.ts'
 export { USAGE_EXIT_CODE, type NodeExit } from './machines/ending.ts'
-export { CRASH_LOOP_FAILURES } from './machines/failure-history.ts'
 export {
   canJudge,
   describeComparison,

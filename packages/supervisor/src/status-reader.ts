@@ -1,5 +1,5 @@
 // Derives what users see from the state of each replica. The public and stored states are older than `ReplicaState`, and
-// releases up to 0.7.0 drop a replica with an unknown state. So `trial` and `unready` appear as `up` with a further field.
+// 0.10.0 drops a replica with an unknown state. So `trial` and `unready` appear as `up` with a further field.
 
 import type {
   CommittedRelease,

@@ -33,7 +33,7 @@ test('named programs - scale and restart alone, and make up a lost agent', { tag
   await untilUp(0)
 })
 
-test('named programs - a backup has the targets, which block a downgrade and can be repaired', async () => {
+test('named programs - a backup has the targets, which can be repaired', async () => {
   const [saved, { cluster, conclave, name }] = [await open(), await open()]
   const long = 'w'.repeat(63)
   await expect(cluster.scale(1, { name: `${long}w` })).rejects.toThrow('1 to 63 letters')
@@ -44,12 +44,6 @@ test('named programs - a backup has the targets, which block a downgrade and can
   expect((await cluster.status()).programs).toMatchObject([
     { name: 'web', desired: 3, ready: 0, problem: 'no agent runs it' },
     { name: long, desired: 5 },
-  ])
-  expect((await conclave('downgrade 0.7.0').ended).code).toBe(0)
-  const refused = conclave('downgrade 0.6.0')
-  expect([(await refused.ended).code, refused.stderr]).toEqual([
-    1,
-    expect.stringContaining('--name web --reset'),
   ])
 
   const path = `/conclave/${name}/fleet/program-web`

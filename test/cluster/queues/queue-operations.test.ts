@@ -1,6 +1,7 @@
 import { eventually } from '@conclave/testing'
 import { expect, test } from 'vitest'
 import { all, TaskCluster } from '../support/task-cluster.ts'
+import { agentRecord } from '../../../packages/cluster/test/support/agent-records.ts'
 
 const NODE = { tasks: new URL('../support/queue-tasks.js', import.meta.url), slots: 1 }
 
@@ -66,7 +67,7 @@ test('queued tasks - those that wait make the fleet grow', async () => {
   await using scene = await TaskCluster.start(NODE)
   const { cluster } = scene
   await cluster.zk.ensurePath('/conclave/default/agents')
-  const agent = { host: 'other', pid: 1, capacity: 4, nodes: [scene.nodes[0]!.id] }
+  const agent = agentRecord({ host: 'other', capacity: 4, nodes: [scene.nodes[0]!.id] })
   await cluster.zk.create('/conclave/default/agents/a', JSON.stringify(agent), { mode: 'ephemeral' })
   await cluster.scale({ min: 1, max: 3 })
   const input = { trace: scene.path('trace'), name: 'a', gate: scene.path('never') }

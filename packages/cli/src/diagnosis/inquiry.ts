@@ -112,7 +112,7 @@ export class Inquiry implements Disposable {
     this.#session ??= zk
   }
 
-  /** Adds the health from a cluster's status, which also hubs up to 0.9.0 report. */
+  /** Adds the health from a cluster's status. */
   addHubs(hubs: HubsHealth | undefined): void {
     this.#observed = hubs ?? this.#observed
   }

@@ -24,7 +24,6 @@ export interface LiveStatus extends ClusterStatus, ListedElections {
   readonly jobs: readonly LiveJob[]
   readonly mixedCode: readonly MixedCode[]
   readonly releases: readonly Release[]
-  readonly downgradeObstacles: NodeReport['downgradeObstacles']
   readonly backlog?: NodeReport['backlog']
   /** `null` if the cluster has queues, but no leader answers for them. */
   readonly queues: readonly QueueStats[] | null

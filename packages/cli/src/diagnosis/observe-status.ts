@@ -46,7 +46,6 @@ export async function observeStatus(
     jobs: await liveJobsOf(stored.jobs, live),
     mixedCode: findMixedCode(reports),
     releases: releasesOf(reports),
-    downgradeObstacles: inOffice?.downgradeObstacles,
     backlog: inOffice?.backlog,
     queues: queues ?? null,
     store: storeHealthOf(reports),

@@ -3,7 +3,7 @@ import { listNodes } from '../terminal/describe-code.ts'
 
 /** The nodes that run one release of Conclave. */
 export interface Release {
-  /** `null` for nodes up to 0.3.0, which report no version. */
+  /** `null` for nodes that name no release. */
   readonly version: string | null
   readonly nodeIds: readonly string[]
 }
@@ -20,7 +20,7 @@ export function releasesOf(reports: readonly Pick<NodeReport, 'nodeId' | 'versio
 /** Names the nodes only if their releases differ, as during an upgrade. */
 export function describeReleases(releases: readonly Release[]): readonly string[] {
   const each = releases.map(({ version, nodeIds }) => {
-    const name = version ?? '0.3.0 or earlier'
+    const name = version ?? 'unknown'
     return releases.length === 1 ? name : `${name} on ${listNodes(nodeIds)}`
   })
   return each.length === 0 ? [] : [`version  ${each.join('; ')}`]

@@ -22,9 +22,7 @@ export function describeWait({ message, key, taskId, untilMs, absence }: QueueWa
 
 /** Why tasks of the queue wait, except for a pause, which its state shows. `brief` names one key for each reason. */
 export function waitsOf(queue: QueueStats, length: 'brief' | 'full'): readonly string[] {
-  // Leaders before 0.5.0 report only stalls.
-  if (queue.waits === undefined) return stallsOf(queue)
-  return queue.waits
+  return (queue.waits ?? [])
     .filter(
       (wait, at, all) => length === 'full' || all.findIndex(({ message }) => message === wait.message) === at,
     )

@@ -21,6 +21,8 @@ export interface HubGrant {
 /** An application's first message. It follows the check of the hub's key. @internal */
 export interface HubHello {
   readonly versions: readonly number[]
+  /** The application's release. 0.10.0 names none. */
+  readonly release?: string
   readonly name: string
   readonly secret: string
 }
@@ -29,6 +31,8 @@ export interface HubHello {
 export type HubAnswer =
   | {
       readonly version: number
+      /** The hub's release. 0.10.0 names none. */
+      readonly release?: string
       readonly grant: HubGrant
       readonly hasPeers?: boolean
       readonly refusal?: undefined
@@ -39,13 +43,13 @@ export type HubAnswer =
 export interface HubRefusal {
   readonly code: string
   readonly message: string
-  /** The secret will never work again. Hubs of 0.5.0 omit this. */
+  /** The secret will never work again. */
   readonly isRevoked?: true | undefined
 }
 
 /** Whether trying again is useless until somebody changes the URL or the hub. @internal */
 export function isHubMismatch(error: unknown): boolean {
-  return ['AUTH_FAILED', 'WRONG_HUB_KEY', 'HUB_VERSION'].includes(codeOf(error) ?? '')
+  return ['AUTH_FAILED', 'WRONG_HUB_KEY', 'HUB_VERSION', 'OLD_RELEASE'].includes(codeOf(error) ?? '')
 }
 
 /** @internal */

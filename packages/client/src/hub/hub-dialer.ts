@@ -1,4 +1,5 @@
 import {
+  CONCLAVE_VERSION,
   ConclaveError,
   deferred,
   formatEndpoint,
@@ -49,6 +50,8 @@ export class HubDialer implements Network {
   readonly endpoint: Endpoint
   /** Known from the first tunnel on. */
   grant: HubGrant | undefined
+  /** The release that the last hub has named. 0.10.0 names none. */
+  hubRelease: string | undefined
   /** The hub's last answer, if it has said that the secret is revoked. */
   revocation: Error | undefined
   /** Whether the process renews a worker's lease, and so cannot wait for a silent connection. */
@@ -225,6 +228,7 @@ export class HubDialer implements Network {
         if (this.#dialing !== dialing) return tunnel.end()
         const doubted = this.#tunnel
         this.grant = answer.grant
+        this.hubRelease = answer.release
         this.#refusals = 0
         this.#hasPeers = answer.hasPeers === true
         this.#dialing = undefined
@@ -240,7 +244,7 @@ export class HubDialer implements Network {
         greeted.reject(error)
       },
     })
-    tunnel.greet({ versions: HUB_VERSIONS, name, secret })
+    tunnel.greet({ versions: HUB_VERSIONS, release: CONCLAVE_VERSION, name, secret })
     await orAborted(greeted.promise, signal).catch((error: Error) => {
       tunnel.destroy(error)
       throw error

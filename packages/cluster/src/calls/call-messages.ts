@@ -3,7 +3,7 @@ export type CallerMessage =
   /** With `pool`, a handler of that pool runs the task. */
   | {
       readonly type: 'call'
-      /** How much longer the caller waits. Absent before 0.8.0. */
+      /** How much longer the caller waits. */
       readonly timeoutMs?: number | undefined
       readonly pool?: string | undefined
       readonly callId: string

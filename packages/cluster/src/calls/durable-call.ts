@@ -1,8 +1,7 @@
 import { closedClusterError } from '@conclave/client'
-import { ClosedError, ConclaveError, MAX_TIMER_MS, orAborted } from '@conclave/core'
+import { ClosedError, ConclaveError, MAX_TIMER_MS } from '@conclave/core'
 import { limited, orGivenUp } from '@conclave/recipes'
 import type { Job } from '../jobs/job.ts'
-import { Candidates } from '../base/members/candidates.ts'
 import { newEntry } from '../queues/client/outbox.ts'
 import { CALLS_QUEUE, type CallError } from '../queues/model/calls-queue.ts'
 import { TaskCancelledError, TaskFailedError } from '../queues/model/errors.ts'
@@ -25,36 +24,20 @@ type Submit<Output> = (attempts: number, signal: AbortSignal) => Promise<Job<Out
 /** Calls that the servers store, so that they survive the death of every process. */
 export class DurableCalls {
   readonly #connection: QueueConnection
-  readonly #line: Candidates
-  /** Concurrent calls share one look at the nodes. */
-  #looking: Promise<boolean> | undefined
 
   constructor(connection: QueueConnection) {
     this.#connection = connection
-    this.#line = new Candidates(connection.source.zk, connection.source.layout)
   }
 
-  /** Runs the call as a task of a queue. Where that may not work, it submits a job with one task. */
+  /** Runs the call as a task of a queue. If its name is too long for a queue, it submits a job with one task. */
   call<Output>(request: CallRequest, submit: Submit<Output>): Promise<Output> {
     const { task, timeoutMs } = request
     const { clock } = this.#connection.source.platform
-    return limited(clock, `the call of '${task}'`, { signal: request.signal, timeoutMs }, async signal => {
-      const canQueue = task.length <= MAX_NAME_CHARS && (await orAborted(this.#allNodesRunQueues(), signal))
-      return canQueue ? this.#callInQueue<Output>(request, signal) : callAsJob(request, submit, signal)
-    }).catch(this.#connection.explain)
-  }
-
-  /** Without any node, the next node to start may lack `runsQueues`. */
-  #allNodesRunQueues(): Promise<boolean> {
-    if (!this.#connection.source.route.mayLackQueues) return Promise.resolve(true)
-    this.#looking ??= this.#line
-      .read()
-      .then(
-        line => line.length > 0 && line.every(({ node }) => node?.runsQueues === true),
-        () => false,
-      )
-      .finally(() => (this.#looking = undefined))
-    return this.#looking
+    return limited(clock, `the call of '${task}'`, { signal: request.signal, timeoutMs }, signal =>
+      task.length <= MAX_NAME_CHARS
+        ? this.#callInQueue<Output>(request, signal)
+        : callAsJob(request, submit, signal),
+    ).catch(this.#connection.explain)
   }
 
   async #callInQueue<Output>(request: CallRequest, signal: AbortSignal): Promise<Output> {

@@ -20,7 +20,7 @@ export interface BacklogSpec {
   readonly id: string
   /** Names the backlog for the reader of a log. */
   readonly logFields: Readonly<Record<string, string>>
-  /** The queue that the tasks see in their context. Only a worker with `runsQueues` gets such tasks. */
+  /** The queue that the tasks see in their context. */
   readonly queue?: string | undefined
   readonly task: string
   /** See `JobRecord.handlerQueue`. */
@@ -208,8 +208,6 @@ export interface Holder {
 
 /** The worker that reports results. */
 export interface Reporter extends Holder {
-  /** If `false`, the leader has only guessed which attempts have begun. */
-  readonly reportsStarts?: boolean | undefined
   /** Whether some worker still has the task. */
   isInFlight(index: number): boolean
 }

@@ -13,7 +13,7 @@ import type { Lapse } from './ownership/worker-node.ts'
 export interface LinkedWorker
   extends
     Pick<WorkerIntroduction, 'incarnation' | 'slots' | 'tasks' | 'withheldTasks' | 'labels' | 'codeVersion'>,
-    Pick<WorkerIntroduction, 'runsQueues' | 'reportsStarts' | 'queues'>,
+    Pick<WorkerIntroduction, 'queues'>,
     Partial<Pick<PoolIntroduction, 'hasHandlers' | 'helpsWith' | 'isPaused'>> {
   readonly workerId: string
   /** The record of the leases says that a leader has given the node up. */

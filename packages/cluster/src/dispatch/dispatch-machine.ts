@@ -12,7 +12,6 @@ import type { Backlog, Reporter } from './backlog.ts'
 import type { DispatchEffect, DispatchEvent } from './dispatch-events.ts'
 import { ownWorkerFor } from './assignment/foresight.ts'
 import { GroupCommit } from './group-commit.ts'
-import { guessStarts } from './ownership/held-tasks.ts'
 import { Holdings } from './ownership/holdings.ts'
 import { Recalls, recallStrictly } from './assignment/recalls.ts'
 import { asksForName, followRename } from './renames.ts'
@@ -135,9 +134,6 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
       this.#record()
     }
     if (canAssign && this.#waits.isNeeded) this.#effects.push(...this.#waits.step(usable, nowMs))
-    for (const worker of this.#table.workers.values())
-      if (!worker.reportsStarts && worker.linked)
-        for (const { spec, item } of guessStarts(worker)) this.begin(worker.workerId, [spec.id, item[0], 0])
     this.#effects.push(...this.#recalls.step(canAssign ? usable : [], nowMs))
   }
 
@@ -336,7 +332,6 @@ export class DispatchMachine<Write> implements Machine<DispatchEvent<Write>, Dis
     const from: Reporter = {
       workerId,
       codeVersion: worker?.codeVersion,
-      reportsStarts: worker?.reportsStarts,
       isInFlight,
     }
     const unneeded: number[] = []

@@ -89,7 +89,6 @@ export class WorkerLoad {
   stalledChecks = 0
   /** The index and the backlog of each suspect that it has. */
   readonly suspects = new Set<string>()
-  readonly reportsStarts: boolean
   /** Its last assignment was lazy, so it may hold results back. */
   isLazy = false
   /** When it last ended a task, or got one for an idle slot. */
@@ -100,7 +99,6 @@ export class WorkerLoad {
   assignedAtMs = 0
   /** When a task last failed on it, or 0. */
   failedAtMs = 0
-  readonly runsQueues: boolean
   readonly #queues: readonly string[] | undefined
   readonly #helpsWith: readonly string[] | undefined
   readonly #table: SharedIndexes | undefined
@@ -134,8 +132,6 @@ export class WorkerLoad {
     this.hasHandlers = worker.hasHandlers === true
     this.#queues = worker.queues
     this.withheldTasks = worker.withheldTasks ?? []
-    this.runsQueues = worker.runsQueues === true
-    this.reportsStarts = worker.reportsStarts === true
     this.#tasks = worker.tasks
     for (const full of this.hasHandlers ? [] : worker.tasks) {
       for (const name of new Set([full, functionNameOf(full)]))
@@ -338,7 +334,7 @@ export class WorkerLoad {
 
   canRun(demand: Demand): boolean {
     const { needs, queue } = demand
-    if (!this.isResponsive || this.isPaused || (queue !== undefined && !this.runsQueues)) return false
+    if (!this.isResponsive || this.isPaused) return false
     return this.serves(queue) && this.knows(demand) && this.hasLabels(needs)
   }
 

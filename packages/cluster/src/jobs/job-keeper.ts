@@ -64,12 +64,11 @@ export class JobKeeper implements Duty, BacklogStore<JobWrite> {
   readonly #loading = new Set<Promise<void>>()
   #isClosed = false
 
-  /** `onChildJob` gets each job that a queued task has started, perhaps several times. For `hasRoster`, see `RosterKeeper`. */
+  /** `onChildJob` gets each job that a queued task has started, perhaps several times. */
   constructor(
     term: Term,
     dispatch: (event: DispatchEvent<JobWrite>) => void,
     onChildJob: (jobId: string, parentId: string) => void,
-    { hasRoster }: { readonly hasRoster: boolean },
   ) {
     const { layout, onFailure } = term
     this.#term = term
@@ -78,7 +77,7 @@ export class JobKeeper implements Duty, BacklogStore<JobWrite> {
     this.#clock = new TermClock(term)
     this.#writer = new ResultWriter(term)
     this.#removal = new JobRemoval(term, path => this.#roster.release(path))
-    this.#roster = new RosterKeeper(term, { isWanted: hasRoster })
+    this.#roster = new RosterKeeper(term)
     this.#usage = new UsagePublisher(term)
     this.#watcher = new JobWatcher(term, {
       onRecord: (jobId, job) => this.#onRecord(jobId, job),

@@ -103,7 +103,7 @@ export function resolveJobOptions(given: Optional<JobOptions>): JobOptions {
   return options
 }
 
-/** Stores the jitter beside the backoff, because releases before 0.5.0 take a further field in it for damage. */
+/** Stores the jitter beside the backoff, because the stored format has it there. */
 export function toStored<Options extends JobOptions>(options: Options): Options {
   if (options.backoff?.jitter === undefined) return options
   const { jitter, ...backoff } = options.backoff

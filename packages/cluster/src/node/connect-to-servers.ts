@@ -2,6 +2,7 @@ import { ZooKeeper } from '@conclave/client'
 import { orAborted } from '@conclave/core'
 import { ConnectedCluster } from '../connect/connected-cluster.ts'
 import type { ResolvedConnection } from '../connect/options.ts'
+import { refuseOldNodes } from '../base/members/refuse-old-nodes.ts'
 import { checkClusterFormat } from '../base/znodes/access.ts'
 import { HandlerWorkers } from './handlers/handler-workers.ts'
 import type { NodeSettings } from './handlers/node-calls.ts'
@@ -21,13 +22,17 @@ export async function connectToServers<Tasks>(
     lead === undefined && resolved.storeFolder !== undefined
       ? new SpareLeader(zk, resolved, loadAndStartNode)
       : undefined
+  const cluster = new ConnectedCluster<Tasks>(zk, resolved, workers, () => zk.close(), spare)
   try {
-    await orAborted(checkClusterFormat(zk, resolved.layout), resolved.signal)
+    await orAborted(
+      Promise.all([checkClusterFormat(zk, resolved.layout), refuseOldNodes(cluster.source)]),
+      resolved.signal,
+    )
     if (lead !== undefined && lead !== false)
       await orAborted(workers.lead(lead === true ? {} : lead), resolved.signal)
   } catch (error) {
     await Promise.all([workers.close({}), zk.close()])
     throw error
   }
-  return new ConnectedCluster<Tasks>(zk, resolved, workers, () => zk.close(), spare)
+  return cluster
 }

@@ -11,6 +11,7 @@ import { endSession } from '../base/death/end-session.ts'
 import { askWitnesses } from '../base/death/witnesses.ts'
 import { ChildJobResponder } from '../jobs/child-job-responder.ts'
 import { Candidates } from '../base/members/candidates.ts'
+import { refuseOldNodes } from '../base/members/refuse-old-nodes.ts'
 import { shareSession } from '../base/members/member-process.ts'
 import { checkRuntime } from '../base/link/runtime.ts'
 import { Campaign, type CampaignParts } from './leader/campaign.ts'
@@ -113,6 +114,7 @@ export class PeerMembership<Tasks> implements Membership<Tasks> {
     )
     this.#home.onClient(zk)
     warnOfExposure(zk, this.#logger)
+    await refuseOldNodes(this.cluster.source)
     await ensureCluster(zk, layout)
     const { network, objects: store, storedValues } = this.cluster
     const { onLeaderless } = this.#options

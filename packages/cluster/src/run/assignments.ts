@@ -27,7 +27,7 @@ import { WorkerMachine } from './worker-machine.ts'
 const USUAL_DELAY_MS = 20
 
 /** The link to a leader. */
-export type LinkToLeader = Pick<WorkerLink, 'send' | 'close' | 'answersPings'>
+export type LinkToLeader = Pick<WorkerLink, 'send' | 'close'>
 
 type Runner = Pick<
   TaskRunner,
@@ -133,7 +133,6 @@ export class Assignments {
 
   /** Without a link, the ping waits for the next leader. */
   ping(onPong: () => void): void {
-    if (this.#leader?.answersPings === false) return onPong()
     this.#pings.push(onPong)
     this.#leader?.send({ type: 'stepPing' })
   }

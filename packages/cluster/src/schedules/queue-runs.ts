@@ -5,7 +5,6 @@ import type { Frame, Request, TaskView } from '../queues/model/messages.ts'
 import type { QueueStats } from '../queues/model/views.ts'
 import { encodeLines } from '../queues/model/stored-lines.ts'
 import type { QueueSource } from '../queues/client/leader-connection.ts'
-import { DEADLINES } from '../queues/client/new-features.ts'
 import { isEnding } from '../queues/client/outcome-watch.ts'
 import { QueueConnection } from '../queues/client/queue-connection.ts'
 import { Registration } from '../queues/client/registration.ts'
@@ -73,10 +72,8 @@ export class QueueRuns {
       }),
     }
     this.#registration.use(frame)
-    if (schedules.some(({ keys }) => keys?.expiresInMs !== undefined))
-      this.#registration.inboxFormat = DEADLINES.format
     const data = encodeLines(
-      { format: this.#registration.inboxFormat, ...frame },
+      frame,
       schedules.map(({ input, options }) => encodeValue(input, 'input', options.encoding)),
     )
     const path = `${this.#source.layout.queues.inbox}/${inboxNameOf(frame, data.length)}`

@@ -74,7 +74,7 @@ export function encodeSchedule(given: StoredSchedule): Buffer {
   return encodeRecord({ ...rest, richInput: encodeValue(input, 'input', 'rich') }, RecordFormat.richValues)
 }
 
-/** Releases before 0.5.0 refuse an unknown field among the `keys`, but ignore it beside them. */
+/** The stored format has some of the `keys` beside the others. */
 function withLimitsApart(
   schedule: StoredSchedule,
 ): StoredSchedule & Pick<StoredKeys, 'maxLosses' | 'retentionMs' | 'deadLetterMs'> {

@@ -1,7 +1,6 @@
 import { MultiError, NoNodeError, type ZooKeeper } from '@conclave/client'
 import { ConclaveError, UsageError, type Logger } from '@conclave/core'
 import { pathProblem, baseName } from '@conclave/protocol'
-import { FIRST_RELEASE_WITH } from '../base/members/releases.ts'
 import { AuditTrail } from '../base/audit/audit-trail.ts'
 import { JOB_RULES, resolveJobOptions, type JobOptions, type Optional } from '../jobs/job-options.ts'
 import { checkTaskName } from '../base/tasks/task-names.ts'
@@ -9,8 +8,6 @@ import type { Queue } from '../queues/client/queue.ts'
 import { warnOfIgnored } from '../base/tasks/ignored-options.ts'
 import { encodeInput } from '../base/tasks/job-input.ts'
 import { checkByRules, UNCHECKED, type Rules } from '../base/tasks/option-rules.ts'
-import { Candidates } from '../base/members/candidates.ts'
-import { whileRuns } from '../queues/model/old-nodes.ts'
 import { QUEUED_TASK_RULES } from '../base/tasks/queue-options.ts'
 import { ignoring } from '../base/znodes/ignoring.ts'
 import { inParallel } from '../base/znodes/in-parallel.ts'
@@ -183,7 +180,6 @@ export class Schedules {
     const replace = (stored: StoredSchedule): StoredSchedule =>
       redeclare(stored, declared, { parse, nowMs: this.#nowMs() })
     const isChanged = await untilAnswered(this.#zk, async () => {
-      if (target.keys?.expiresInMs !== undefined) await this.#refuseOldNodes()
       await this.#zk.ensurePath(this.#layout.schedules)
       for (;;) {
         const after = new Date(this.#nowMs()).toISOString()
@@ -199,11 +195,6 @@ export class Schedules {
       }
     })
     if (isChanged) await this.#trail.record('schedule.set', name, { times, task })
-  }
-
-  async #refuseOldNodes(): Promise<void> {
-    const node = await new Candidates(this.#zk, this.#layout).oldestBefore(FIRST_RELEASE_WITH.queueFormat3)
-    if (node !== undefined) throw new UsageError(`expiresInMs cannot be used ${whileRuns(node)}`)
   }
 
   /** The schedules, by name. `Cluster.status` names those that are damaged. */
@@ -326,8 +317,8 @@ export function checkedListOptions(given: ListSchedulesOptions | null): ListSche
   return options
 }
 
-/** Returns a function that applies the options of `list`. @internal */
-export function selectionOf({
+/** Returns a function that applies the options of `list`. */
+function selectionOf({
   prefix = '',
   limit,
 }: ListSchedulesOptions): <Item>(items: readonly Item[], nameOf: (item: Item) => string) => Item[] {

@@ -1,4 +1,5 @@
 import {
+  CONCLAVE_VERSION,
   deferred,
   KeyRing,
   nodePlatform,
@@ -23,6 +24,7 @@ const introduction: WorkerIntroduction = {
   credentials: { sessionId: '0x1', sessionPassword: '00' },
   labels: [],
   slots: 2,
+  sentAt: [0, 0],
   tasks: ['tasks#count'],
   held: [{ jobId: 'j', items: [[3, 1]] }],
 }
@@ -90,7 +92,7 @@ describe('link', () => {
       },
     })
     linkTo(endpoint, { onOpen: opened.resolve })
-    expect(await leader.promise).toEqual({ leaderId: 'n1', fencingToken: 7n, knowsPools: true })
+    expect(await leader.promise).toEqual({ leaderId: 'n1', fencingToken: 7n })
     expect(await opened.promise).toMatchObject(introduction)
   })
 
@@ -263,13 +265,51 @@ describe('format versions', () => {
     expect(await probe({ clock, network }, listener.endpoint)).toMatchObject({ type: 'unknown' })
   })
 
-  it('worker without encryption - the reason names its release', async () => {
+  it.for([
+    [{ sentAt: undefined }, '0.6.0 or older'],
+    [{ release: '0.9.0' }, '0.9.0'],
+  ] as const)('worker that says %j - the leader refuses it as %s', async ([fields, release]) => {
+    listener = await network.listen({ host: '127.0.0.1', port: 0 }, connection => {
+      connection.start({ onData: () => {}, onClose: () => {} })
+      connection.write(frameOf({ type: 'welcome', ...introduction, ...fields, format: 2 }))
+    })
+    const end = deferred()
+    linkTo(listener.endpoint, { onOpen: end.resolve, onClose: end.resolve })
+    expect((await end.promise).message).toMatch(`node w1 runs Conclave ${release}, which cannot run beside`)
+  })
+
+  it.for([
+    [
+      {},
+      'refused',
+      /^the leader n1 runs Conclave 0.4.0 or older, .* upgrade to 0.10.0 first, or stop all processes$/,
+    ],
+    [{ answersPings: true, release: '0.9.0' }, 'refused', /runs Conclave 0.9.0/],
+    [{ answersPings: true }, 'welcome', undefined],
+  ] as const)('leader that says %j - the worker answers %s', async ([fields, type, reason]) => {
+    const hello = { type: 'hello', leaderId: 'n1', workerId: 'w1', fencingToken: '7', format: 2, ...fields }
+    const answer = deferred()
+    const connection = network.connect(await listenAsWorker({}))
+    connection.start({
+      onConnect: () => connection.write(frameOf(hello)),
+      onData: bytes => answer.resolve(JSON.parse(String(bytes.subarray(4)))),
+      onClose: () => {},
+    })
+    expect(await answer.promise).toMatchObject(
+      reason
+        ? { type, reason: expect.stringMatching(reason) }
+        : { type, release: CONCLAVE_VERSION, runsQueues: true, reportsStarts: true },
+    )
+    connection.destroy()
+  })
+
+  it('worker without encryption - the reason says so', async () => {
     listener = await nodePlatform.network.listen({ host: '127.0.0.1', port: 0 }, connection => {
       connection.start({ onData: () => {}, onClose: () => {} })
       connection.write(frameOf({ type: 'challenge', nonce: 'bm9uY2U=', workerId: 'w1' }))
     })
     const end = deferred()
     linkTo(listener.endpoint, { onClose: end.resolve })
-    expect((await end.promise).message).toContain('release 0.1.0')
+    expect((await end.promise).message).toContain('answers without TLS')
   })
 })

@@ -3,7 +3,7 @@ import type { ModuleClaims } from '../../src/base/members/module-claims.ts'
 import { SHORT_CLAIM_MS } from '../../src/dispatch/module-precedence.ts'
 import { assignments, Driver, job } from '../support/dispatch-driver.ts'
 
-const HANDLER = { hasHandlers: true, tasks: ['work'], queues: ['q'], helpsWith: [], runsQueues: true }
+const HANDLER = { hasHandlers: true, tasks: ['work'], queues: ['q'], helpsWith: [] }
 
 function start() {
   const stored: ModuleClaims[] = []

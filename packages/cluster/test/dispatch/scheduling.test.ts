@@ -120,6 +120,7 @@ test('pause - no task starts until the job is resumed, but results are recorded'
   driver.change('j', 'paused')
   const effects = driver.step(results(first[0]!, '1'))
   expect([assignments(effects).length, writes(effects).length]).toEqual([0, 1])
+  driver.step({ type: 'recalled', workerId: first[0]!.workerId })
   const resumed = driver.change('j', 'open')
   expect(assignments(resumed).length).toBe(1)
 })

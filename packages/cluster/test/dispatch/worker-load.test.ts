@@ -3,7 +3,7 @@ import type { Entry } from '../../src/dispatch/agenda.ts'
 import { ownWorkerFor } from '../../src/dispatch/assignment/foresight.ts'
 import { stallOf } from '../../src/dispatch/assignment/suitability.ts'
 import type { BacklogSpec } from '../../src/dispatch/backlog.ts'
-import { guessStarts, holdsQueued, lossesOf } from '../../src/dispatch/ownership/held-tasks.ts'
+import { holdsQueued, lossesOf } from '../../src/dispatch/ownership/held-tasks.ts'
 import { WorkerLoad } from '../../src/dispatch/worker-load.ts'
 
 const SPEC: BacklogSpec = {
@@ -24,7 +24,6 @@ function workerWith(indexes: number[], more = {}): WorkerLoad {
     tasks: ['tasks#work'],
     labels: [],
     isSelf: false,
-    runsQueues: true,
     ...more,
   })
   for (const index of indexes) worker.put(SPEC, [index, 1], 0, worker.hasIdleSlot)
@@ -63,12 +62,10 @@ test('a dead worker - has begun the tasks in its slots, and the others in the or
   expect(worker.begunOf('k').slots).toBe(2)
 })
 
-test('a worker without reports - starts a further task for each task that waits', () => {
+test('a worker - holds queued tasks until all that remain have begun', () => {
   const worker = workerWith([1, 2, 3, 4, 5])
   worker.begin('k', 1)
-  expect(guessStarts(worker)).toEqual([])
-  worker.setWait('k', 1, [{}], 0)
-  expect(guessStarts(worker)).toMatchObject([{ item: [2, 1] }])
+  expect(holdsQueued(worker)).toBe(true)
   for (const index of [2, 3, 4, 5]) worker.remove('k', index)
   expect(holdsQueued(worker)).toBe(false)
 })
@@ -96,7 +93,6 @@ test.for([
 
 test.for([
   [{ isPaused: true }, 'are paused or blocked'],
-  [{ runsQueues: false }, 'are too old for queues'],
   [{ tasks: [], withheldTasks: ['tasks#work'] }, 'fail their health checks'],
   [{ labels: ['gpu'] }, 'has the labels gpu, ssd'],
   [{ queues: [] }, "serves the queue 'q'"],

@@ -12,6 +12,7 @@ import { electLeader, submit } from '../support/elected-leader.ts'
 import { ScriptedWorker } from '../support/scripted-worker.ts'
 import { SimulatedCoordination } from '../support/simulated-coordination.ts'
 import { jobRecord, storeJob } from '../support/stored-jobs.ts'
+import { agentRecord } from '../support/agent-records.ts'
 
 const MIB = 1024 * 1024
 const DAY_MS = 86_400_000
@@ -102,7 +103,7 @@ test('delayed and paused jobs do not enlarge the fleet', async () => {
   await using coordination = await SimulatedCoordination.start()
   const { layout } = coordination
   const { zk } = await coordination.connect()
-  const agent = { host: 'h', pid: 1, capacity: 8, nodes: ['self'] }
+  const agent = agentRecord({ host: 'h', capacity: 8, nodes: ['self'] })
   await zk.ensurePath(layout.agents)
   await zk.create(`${layout.agents}/a`, JSON.stringify(agent))
   await zk.create(layout.fleet, JSON.stringify({ target: { min: 1, max: 8 }, drained: [] }))

@@ -77,12 +77,12 @@ test('archive - counts what is in the store', async () => {
   })
 })
 
-test('archive - moves nothing up to its limit of pages, and only then needs format 2', async () => {
+test('archive - moves nothing up to its limit of pages', async () => {
   const rig = new ArchiveRig()
   await rig.end(plain(ARCHIVE_LIMITS.pages), 1)
-  expect([rig.objects.requests, JSON.parse(rig.manifest).format]).toEqual([0, undefined])
+  expect([rig.objects.requests, JSON.parse(rig.manifest).usesStore]).toEqual([0, undefined])
   await rig.end([{ id: 1 }])
-  expect([rig.pages.size, JSON.parse(rig.manifest).format]).toEqual([ARCHIVE_LIMITS.pages / 8, 2])
+  expect([rig.pages.size, JSON.parse(rig.manifest).usesStore]).toEqual([ARCHIVE_LIMITS.pages / 8, true])
 })
 
 test('archive - moves nothing below its limit of bytes', async () => {
@@ -113,7 +113,11 @@ test('archive - removes expired objects in a quiet cluster, and makes no other r
   expect(rig.objects.requests).toBe(requests)
   await rig.pass(2_000)
   await rig.pass(1_000)
-  expect([rig.objects.data.size, rig.pages.size, JSON.parse(rig.manifest).format]).toEqual([0, 0, undefined])
+  expect([rig.objects.data.size, rig.pages.size, JSON.parse(rig.manifest).usesStore]).toEqual([
+    0,
+    0,
+    undefined,
+  ])
   const last = rig.objects.requests
   await rig.pass(MONTH_MS)
   expect(rig.objects.requests).toBe(last)
@@ -311,26 +315,9 @@ test('archive - when the store closes, the newest outcomes return as far as they
   rig.objects.change({ isOpen: false, isClosing: true })
   await rig.pass(0)
   await rig.pass(1_000)
-  expect([rig.objects.data.size, JSON.parse(rig.manifest).format]).toEqual([0, undefined])
+  expect([rig.objects.data.size, JSON.parse(rig.manifest).usesStore]).toEqual([0, undefined])
   expect(rig.pageBytes).toBeGreaterThan(45_000)
   expect(rig.pageBytes).toBeLessThanOrEqual(50_000)
   rig.takeOver()
   expect(await rig.lostIds()).toEqual(idsOf(3_000 - 100 * rig.pages.size))
 })
-
-test.each([
-  [50_000, 2],
-  [5_000_000, undefined],
-])(
-  'archive - beside an old node, all outcomes return to a room of %i bytes, or none',
-  async (room, format) => {
-    const rig = new ArchiveRig(SMALL, { bytes: 8 * room, tasks: 1_000 })
-    await rig.end(plain(3_000))
-    rig.ledger.mustKeepFormat1 = true
-    rig.objects.change({ isOpen: false })
-    await rig.pass(0)
-    await rig.pass(1_000)
-    expect(JSON.parse(rig.manifest).format).toBe(format)
-    expect(await rig.lostIds()).toEqual([])
-  },
-)

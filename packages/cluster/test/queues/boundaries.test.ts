@@ -6,7 +6,6 @@ import { Ledger } from '../../src/queues/ledger/ledger.ts'
 import { dropOldOutcomes, type OutcomePage } from '../../src/queues/ledger/outcome-pages.ts'
 import { bulkSteps } from '../../src/queues/model/bulk-steps.ts'
 import type { Target } from '../../src/queues/model/control.ts'
-import { MAX_VARIANTS } from '../../src/queues/model/limits.ts'
 import { bareMachine, KIND } from '../support/queues/bare-machine.ts'
 import { startScene } from '../support/queues/control-scene.ts'
 import { HOUR_MS, range, startShelvedScene } from '../support/queues/shelved-scene.ts'
@@ -108,19 +107,4 @@ test('a queue with large results loses its own oldest outcomes, and not those of
     ['b', 1],
   ].map(([queue, bytes], number) => ({ queue, bytes, number, expiresAtMs: Infinity }) as OutcomePage)
   expect(dropOldOutcomes(ledger, { bytes: 1e6 })).toEqual([1])
-})
-
-test('the way back keeps the order of tasks whose rows are out of order', () => {
-  const { machine, add, start, flush, info } = bareMachine()
-  const kinds = range(MAX_VARIANTS + 1).map(at => ({ ...KIND, priority: at + 1 }))
-  add(range(MAX_VARIANTS), kinds)
-  const [, first] = add([0, MAX_VARIANTS], kinds)
-  start(0)!()
-  // This task gets the row that has just become free.
-  const [second] = add([MAX_VARIANTS], kinds)
-  machine.oldNodes = { reason: 'beside an old node' }
-  machine.advance(() => new Map())
-  flush()
-  start(MAX_VARIANTS + 1)!()
-  expect([info(first).state, info(second).state]).toEqual(['succeeded', 'waiting'])
 })

@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import { FOLD_SHARE, MAX_QUEUES, TASK_BYTES } from '../../src/queues/model/limits.ts'
-import type { Swept } from '../../src/queues/model/messages.ts'
+import { bulkSteps } from '../../src/queues/model/bulk-steps.ts'
 import { DAY_MS, KIB, MIB, noise, pageBytes, smallWorld } from '../support/queues/capacity.ts'
 
 const DELAYED = { delayMs: DAY_MS }
@@ -115,7 +115,14 @@ test('retryDead - gives each fold only a part of the dead letters', async () => 
   await world.until(() => adds.some(({ result }) => result === undefined) && 'tasks run')
   await world.passing(queue.pause())
   await world.advance(3_000)
-  const first = await world.passing(producer.connection.ask<Swept>({ type: 'retry', queue: 'q' }))
-  expect(first.count * 60 * KIB).toBeLessThan(FOLD_SHARE * 4 * MIB + 60 * KIB)
-  expect(first.count + (await world.passing(queue.retryDead()))).toBe(20)
+  const steps = bulkSteps(request => producer.connection.askCurrent(request), {
+    action: 'retry',
+    queue: 'q',
+    filter: {},
+    by: 'ann',
+  })
+  const first = (await world.passing(steps.next())).value as number
+  expect(first).toBeGreaterThan(0)
+  expect(first * 60 * KIB).toBeLessThan(FOLD_SHARE * 4 * MIB + 60 * KIB)
+  expect(first + (await world.passing(queue.retryDead()))).toBe(20)
 })

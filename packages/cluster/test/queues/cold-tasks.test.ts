@@ -118,7 +118,14 @@ describe.for(['waiting', 'delayed', 'dead', 'remembered'] as const)('a %s task o
     expect(scene.shelfOf(cold)).toBe(shelf)
     if (state === 'remembered') return
     // A discard brings the shelf back, and spares a task in another queue.
-    await does(scene.producer.connection.ask({ type: 'discard', queue: 'other', id: parseTaskId(cold.id)! }))
+    await does(
+      scene.producer.connection.ask({
+        type: 'discard',
+        queue: 'other',
+        by: 'ann',
+        id: parseTaskId(cold.id)!,
+      }),
+    )
     expect([scene.shelfOf(cold), await does(cold.info())]).toEqual([undefined, info])
   })
 })

@@ -190,12 +190,9 @@ test.for([undefined, 20 * MINUTE_MS])('deadline - ends tasks in the store, with 
   world.pass(1)
   expect(expired()).toBe(250)
   world.takeOver()
-  expect(world.ledger.storedFormat).toBe(3)
   world.pass(20 * MINUTE_MS)
   expect(expired()).toBe(500)
   expect(world.drain().sort((a, b) => a - b)).toEqual(ids.filter((_, at) => at % 2))
-  world.pass(MINUTE_MS)
-  expect(world.ledger.storedFormat ?? 1).toBeLessThan(3)
 })
 
 test('deadline - refuses a time that no attempt could meet, and a child with one', async () => {

@@ -134,13 +134,14 @@ test('own options - short tasks with different priorities share their messages',
 test('own options - hold for each task, also under the next leader', () => {
   const rig = new LeaderRig()
   rig.add(many(MAX_VARIANTS, at => ({ timeoutMs: 1 + at, delayMs: 1e9 })))
-  expect(rig.ledger.format).toBeUndefined()
+  const hasMixedKind = () => [...rig.ledger.catalogue.kinds.values()].some(({ kind }) => kind.isMixed)
+  expect(hasMixedKind()).toBe(false)
   rig.add([
     { timeoutMs: 70, attempts: 2, backoff: { delayMs: 500 } },
     { timeoutMs: 80, attempts: 1 },
   ])
   rig.takeOver()
-  expect(rig.ledger.format).toBe(2)
+  expect(hasMixedKind()).toBe(true)
   rig.link('w', { slots: 2 })
   expect(rig.running.map(({ assignment }) => assignment.timeoutMs)).toEqual([70, 80])
   rig.end('failed')

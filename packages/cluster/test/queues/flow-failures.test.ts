@@ -249,7 +249,7 @@ describe('flows - limits of a step', () => {
       steps: [{ name: 'a', state: 'pending', attempts: 1, error: { message: 'a has failed' } }],
     })
     const { data } = await world.passing(world.zk.getData(world.layout.queues.head))
-    expect(String(data)).toMatch(/^{"crc": "\w+","format":2,/)
+    expect(String(data)).toMatch(/^{"crc": "\w+","format":3,/)
     world.kill([...world.nodes].find(({ leader }) => leader === undefined)!)
     await scene.takeOver()
     scene.addWorker()

@@ -9,7 +9,6 @@ import { withDurableEvents } from '../../src/queues/client/durable-events.ts'
 import { AttemptRecorder } from '../../src/base/tasks/attempt-log.ts'
 import type { TaskEvent } from '../../src/base/tasks/task-event.ts'
 import { formatTaskId } from '../../src/base/tasks/task-id.ts'
-import { withActor } from '../../src/queues/model/messages.ts'
 import { bareMachine, failure, KIND } from '../support/queues/bare-machine.ts'
 import { QueueWorld } from '../support/queues/queue-world.ts'
 import { OFTEN, startScene } from '../support/queues/scene.ts'
@@ -46,7 +45,7 @@ test('history - has each attempt of a dead letter, and its retry by a person', (
     ...{ workerId: 'w', codeVersion: 'v1', error: { name: 'Error', message: '500 after charging' } },
     ...{ logs: [{ type: 'log', atMs: 0, text: 'before 500 after charging' }], progress: { done: 1 } },
   })
-  machine.applyToDeadLetter(id!, { type: 'retry', queue: 'q', id, by: 'ann' })
+  machine.applyToDeadLetter({ type: 'retry', queue: 'q', id, by: 'ann' })
   flush()
   start()!()
   expect(briefly(info(id!).history)).toEqual([
@@ -110,7 +109,7 @@ test.for(['x', '\u0000', '😀'])('history - bounds huge errors and logs of %j, 
   for (const entry of [entries[0], entries.at(-1)])
     expect(entry).toMatchObject({ logs: { length: log.lines.length }, error: { stack: expect.any(String) } })
   expect(entries).toHaveLength(MAX_NOTES_PER_TYPE + 1)
-  machine.applyToDeadLetter(id!, { type: 'discard', queue: 'q', by: 'ann' })
+  machine.applyToDeadLetter({ type: 'discard', queue: 'q', id, by: 'ann' })
   flush()
   expect(ledger.catalogue.queue('q').bytes).toBe(0)
 })
@@ -172,7 +171,7 @@ test('audit - logs each command once, also if it is repeated, and nothing for a 
     machine.cancel(last!, 'ann')
   }
   for (let times = 0; times < 2; times++)
-    machine.applyToDeadLetter(first!, withActor({ type: 'discard', queue: 'q' } as const))
+    machine.applyToDeadLetter({ type: 'discard', queue: 'q', id: first!, by: 'unknown' })
   flush()
   expect(audits).toEqual([
     { by: 'bob', action: 'queue.pause', subject: 'q' },

@@ -69,7 +69,7 @@ test(
     const producer = world.producers[0]!
     const { tasks } = await world.passing(producer.queue().list())
     expect(tasks).toMatchObject([{ state: 'waiting', input: JSON.parse(INPUT) as string }])
-    await world.passing(producer.connection.ask({ type: 'cancel', id: ID }))
+    await world.passing(producer.connection.ask({ type: 'cancel', id: ID, by: 'ann' }))
     await world.advance(15_000)
     expect(await pagesOf(world)).toEqual([])
     expect(world.history.takeovers).toHaveLength(2)

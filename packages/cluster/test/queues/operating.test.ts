@@ -3,7 +3,7 @@
 // What an operator asks of the queues of a whole node, through the public API.
 
 import { expect, test } from 'vitest'
-import { DAY_MS, layout, refusalOf, withApplications } from '../support/applications.ts'
+import { DAY_MS, refusalOf, withApplications } from '../support/applications.ts'
 import { die, startScene } from '../support/queues/control-scene.ts'
 
 const ONCE = { attempts: 1 }
@@ -88,40 +88,6 @@ test('history - keeps the root cause of a large error, and the logs of a worker 
     const cancelling = world.sleep(40_000).then(() => task.cancel())
     expect(await eventsOf()).toMatchObject([...first, { text: 'second', attempt: 2 }])
     await cancelling
-  }))
-
-test('old node - keeps out each call whose records it could not read, until it has left', () =>
-  withApplications(async ({ connect, world }) => {
-    const { work, queue, zk } = await connect('app')
-    await work({
-      restarts: (_, { restart }) => restart(1),
-      retries: (_, { step }) => step('pay', die, { attempts: 2 }),
-    })
-    const [dead, task] = [
-      await queue.add('retries', null, ONCE),
-      await queue.add('later', null, { delayMs: DAY_MS }),
-    ]
-    await refusalOf(dead.result())
-    const old = { nodeId: 'old', pid: 1, endpoint: { host: 'old', port: 1 }, incarnation: 'i', entries: 0 }
-    await zk.create(`${layout.election}/old`, JSON.stringify(old), { mode: 'ephemeral' })
-    await world.sleep(1_000)
-    for (const [call, refusal] of [
-      [() => task.change({ priority: 1 }), 'tasks cannot be changed'],
-      [() => queue.runAllNow({}), 'tasks cannot be changed'],
-      [() => queue.retryAll({}, { spreadMs: 1 }), 'retries cannot be spread'],
-      [() => queue.remove(), 'a queue cannot be removed'],
-      [() => queue.add('later', null, { id: 'own' }), 'own ids cannot be used'],
-      [async () => (await queue.add('restarts')).result(), 'a task cannot restart'],
-      [
-        async () => (await queue.add('retries')).result(),
-        "'pay' cannot be recorded: it has failed, and a step cannot have attempts of its own",
-      ],
-    ] as const)
-      expect(await refusalOf(call())).toContain(`${refusal} while node old runs Conclave`)
-    expect([await queue.count({ error: 'UsageError: ' }), await queue.discardAll({})]).toEqual([2, 3])
-    await zk.delete(`${layout.election}/old`)
-    await world.sleep(1_000)
-    expect([await task.runNow(), (await zk.exists(layout.oldNodes))!.version]).toEqual([true, 1])
   }))
 
 test('remove - refuses the queue of a schedule, and no other', () =>

@@ -81,7 +81,7 @@ describe('the order across names', () => {
 
   test('costs one message for each name', () => {
     const rig = new LeaderRig()
-    rig.link('w', { reportsStarts: true })
+    rig.link('w')
     rig.add(named('abc'.repeat(100)))
     rig.drain(0.01)
     rig.add(named('abc'.repeat(300)))

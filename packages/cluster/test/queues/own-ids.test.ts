@@ -98,22 +98,19 @@ test('own id - takes adds and events without a leader, and its result waits for 
   expect(await does(queue.task('a/b').send('paid').catch(codeOf))).toBe('TASK_NOT_FOUND')
 })
 
-test('own id - never reaches a leader that would ignore it', async () => {
+test('format - the address, the log and the inbox name version 3', async () => {
   await using scene = await startScene()
   const { world, queue, does } = scene
   const { keeper, inbox } = world.layout.queues
-  const { queueFormat, ...outdated } = JSON.parse(String((await world.zk.getData(keeper)).data))
-  expect(queueFormat).toBe(3)
-  await world.zk.setData(keeper, JSON.stringify(outdated))
-  await world.advance(1_000)
-  await expect(does(queue.add('work', 1, { id: 'a' }))).rejects.toThrow('upgrade all nodes first')
   expect(await scene.endOf(await does(queue.add('work', 2)))).toBe(2)
+  expect(JSON.parse(String((await world.zk.getData(keeper)).data)).queueFormat).toBe(3)
+  expect(String((await world.zk.getData(world.layout.queues.commit(0, 0))).data)).toMatch(/^\{"format":3,/)
 
   await scene.stop()
   for (const id of [undefined, 'a', undefined]) await does(queue.add('work', 3, { id }))
   const names = [...(await world.zk.getChildren(inbox)).children].sort()
   const frames = await Promise.all(names.map(name => world.zk.getData(`${inbox}/${name}`)))
-  expect(frames.map(({ data }) => JSON.parse(String(data).split('\n')[0]!).format)).toEqual([1, 2, 2])
+  expect(frames.map(({ data }) => JSON.parse(String(data).split('\n')[0]!).format)).toEqual([3, 3, 3])
 })
 
 test('own id - of ended tasks can fill a queue, and the error says so', async () => {

@@ -124,7 +124,7 @@ test('queue machine - retries the step with the error of a dead letter, if its w
   ]
   machine.recordSteps('w', ticket, { seen: 0, requests })
   end({ end: 'failed', json: errorOf('declined') })
-  machine.applyToDeadLetter(100_000, { type: 'retry', queue: 'q', by: 'ann' })
+  machine.applyToDeadLetter({ type: 'retry', queue: 'q', id: 100_000, by: 'ann' })
   flush()
   expect(machine.inspection.inspect(100_000)!.journal!.map(({ name }) => name)).toEqual([
     'caught',

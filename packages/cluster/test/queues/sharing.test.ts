@@ -53,7 +53,7 @@ function open() {
 
 test('sharing - a long queue, a later queue and a later job each get their part', { tags: ['ci'] }, () => {
   const { driver, settle, add, run } = open()
-  settle(driver.link('w', { slots: 4, runsQueues: true }))
+  settle(driver.link('w', { slots: 4 }))
   add('early', 2_000)
   run(100)
   add('late', 2_000)
@@ -64,26 +64,10 @@ test('sharing - a long queue, a later queue and a later job each get their part'
 
 test('sharing - a queue with a higher priority takes all room from a job and from other queues', () => {
   const { driver, settle, add, run } = open()
-  settle(driver.link('w', { slots: 4, runsQueues: true }))
+  settle(driver.link('w', { slots: 4 }))
   settle(driver.load(job('job', 2_000)))
   add('usual', 2_000)
   add('urgent', 2_000, 1)
   run(100)
   expect(run(200)).toEqual({ urgent: 200 })
-})
-
-test('sharing - a worker of a release without queues gets only jobs', () => {
-  const { driver, settle, add, assigned } = open()
-  settle(driver.link('old'))
-  add('q', 1)
-  settle(driver.load(job('job', 1)))
-  settle(driver.tick(5_000))
-  expect(driver.machine.inspect('ready').backlogs).toMatchObject([
-    { queue: 'q', stalled: expect.stringContaining('too old') },
-  ])
-  settle(driver.link('new', { runsQueues: true }))
-  expect(assigned.map(({ workerId, spec }) => [workerId, spec.queue])).toEqual([
-    ['old', undefined],
-    ['new', 'q'],
-  ])
 })

@@ -47,32 +47,19 @@ describe('shelves - a backlog', () => {
     const world = new ShelfMachine()
     world.setStore({ isOpen: false })
     world.add(1_000)
-    expect([world.counts.writes, world.ledger.storedFormat]).toEqual([0, undefined])
+    expect([world.counts.writes, world.ledger.usesStore]).toEqual([0, false])
   })
 
-  test('returns when the store closes, and needs no later format then', () => {
+  test('returns when the store closes', () => {
     const world = new ShelfMachine()
     const ids = world.add(1_000)
     world.machine.foldSoon()
     world.flush()
     world.takeOver()
-    expect(world.ledger.storedFormat).toBe(2)
+    expect(world.ledger.usesStore).toBe(true)
     world.setStore({ isClosing: true })
     world.pass(2 * LOAN_MS)
-    expect([world.objects.size, world.ledger.storedFormat]).toEqual([0, undefined])
-    expect(world.drain()).toEqual(ids)
-  })
-
-  test('returns when a node of 0.3.0 joins, and stays if it was on its way', () => {
-    const world = new ShelfMachine()
-    const ids = world.add(1_000)
-    world.isPrompt = false
-    ids.push(...world.add(300))
-    expect(world.requests).not.toEqual([])
-    world.machine.oldNodes = { reason: 'beside an old node' }
-    world.isPrompt = true
-    world.pass(0)
-    expect([world.objects.size, world.ledger.storedFormat]).toEqual([0, undefined])
+    expect([world.objects.size, world.ledger.usesStore]).toEqual([0, false])
     expect(world.drain()).toEqual(ids)
   })
 

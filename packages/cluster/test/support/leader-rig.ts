@@ -36,6 +36,7 @@ export class LeaderRig {
   queues: QueueMachine
   #job: SimulatedJobStore | undefined
   readonly #commits: (readonly string[])[] = []
+  readonly #reportingSlots = new Map<string, number>()
   #frames = 0
   #tasks = 0
 
@@ -85,8 +86,13 @@ export class LeaderRig {
     this.#send({ kinds: [], items: [{ type: 'configure', queue, changes }] }, [''])
   }
 
-  link(workerId: string, more: Partial<Event & { type: 'workerLinked' }> = {}): void {
-    this.#perform(this.driver.link(workerId, { runsQueues: true, tasks: TASK_NAMES, ...more }))
+  /** The worker reports the start of its oldest attempts, one for each slot. With `isMute`, it reports none. */
+  link(
+    workerId: string,
+    { isMute = false, ...more }: Partial<Event & { type: 'workerLinked'; isMute: boolean }> = {},
+  ): void {
+    this.#reportingSlots.set(workerId, isMute ? 0 : (more.slots ?? 1))
+    this.#perform(this.driver.link(workerId, { tasks: TASK_NAMES, ...more }))
   }
 
   kill(workerId: string): void {
@@ -170,8 +176,18 @@ export class LeaderRig {
       if (effect.type !== 'record') continue
       for (const write of effect.writes) this.#job!.apply(write, this.driver.nowMs)
     }
+    this.#reportStarts()
     if (effects.some(({ type }) => type === 'record'))
       this.#performOfDispatcher(this.driver.step({ type: 'recorded' }))
+  }
+
+  #reportStarts(): void {
+    for (const [workerId, slots] of this.#reportingSlots) {
+      const own = this.running.filter(({ assignment }) => assignment.workerId === workerId)
+      for (const { assignment, index } of own.slice(0, slots))
+        if (assignment.spec.queue !== undefined)
+          this.driver.machine.begin(workerId, [assignment.spec.id, index, 0])
+    }
   }
 
   #keepBegun(backlogId: string, begun: Begun): void {

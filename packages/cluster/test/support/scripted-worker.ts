@@ -52,6 +52,7 @@ export class ScriptedWorker {
             tasks: ['tasks#work'],
             labels: [],
             held: this.held,
+            sentAt: [clock.nowMs(), clock.wallMs()],
           }),
           onObserver: send => {
             send({ nodeId: this.id } as NodeReport)

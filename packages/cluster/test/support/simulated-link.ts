@@ -3,7 +3,7 @@ import { between } from './seeds.ts'
 
 const CLOSED = { type: 'closed' } as const
 
-export type ToLeader = (Event & { type: 'workerLinked' | 'workerLeaving' | 'results' }) | typeof CLOSED
+export type ToLeader = (Event & { type: 'workerLinked' | 'workerLeaving' | 'results' | 'recalled' }) | typeof CLOSED
 export type ToWorker =
   (Effect & { type: 'assign' | 'release' | 'drop' | 'recall' | 'dismiss' }) | typeof CLOSED
 
@@ -39,11 +39,11 @@ export class SimulatedLink {
     this.close()
   }
 
-  /** Delivers each message in flight twice, except for the handshake. */
+  /** Delivers each message in flight twice, except for the handshake, and for recalls and their answers, which are counted. */
   repeat(): void {
     this.toLeader = this.toLeader.flatMap<ToLeader>(each =>
-      each.type === 'workerLinked' ? [each] : [each, each],
+      each.type === 'workerLinked' || each.type === 'recalled' ? [each] : [each, each],
     )
-    this.toWorker = this.toWorker.flatMap(each => [each, each])
+    this.toWorker = this.toWorker.flatMap(each => (each.type === 'recall' && each.isStrict ? [each] : [each, each]))
   }
 }

@@ -123,7 +123,8 @@ export class SimulatedWorker {
       case 'release':
         return this.#step({ type: 'released', backlogId: message.backlogId, indexes: message.indexes })
       case 'recall':
-        return this.#run({ type: 'recall', ownerIds: message.backlogIds })
+        this.#run({ type: 'recall', ownerIds: message.backlogIds, isStrict: message.isStrict })
+        return message.isStrict && this.link?.sendToLeader({ type: 'recalled', workerId: this.id })
       case 'dismiss':
         return this.#step({ type: 'dismissed' })
       case 'drop':
@@ -137,7 +138,7 @@ export class SimulatedWorker {
       case 'cancel':
       case 'recall':
         return this.#run(effect)
-      // These workers report no starts, like those of older releases.
+      // Only queues need the starts of tasks.
       case 'sendBegun':
         return
       case 'send':

@@ -6,7 +6,7 @@ type HubsHealth = NonNullable<ClusterView['hubs']>
 
 const STATES: Readonly<Record<HubsHealth['members'][number]['state'], string>> = {
   serving: 'serves',
-  unknown: 'runs 0.5.0, which does not report its health',
+  unknown: 'has not reported its health yet',
   starting: 'starts',
   away: 'sends its applications away',
   silent: 'does not answer',

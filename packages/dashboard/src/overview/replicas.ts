@@ -25,7 +25,7 @@ export interface ReplicaSources {
 
 export function replicasOf(copies: readonly Copy[], { view, fleet, shards = [] }: ReplicaSources): Replica[] {
   const nodes = nodesByReplica(view)
-  const reports = fleet?.agents.flatMap(({ copies = [] }) => copies) ?? []
+  const reports = fleet?.agents.flatMap(({ copies }) => copies) ?? []
   const drained = new Set(fleet?.drained.map(({ name }) => name))
   return copies.map(copy => {
     const { name, host, state, condition = state } = copy

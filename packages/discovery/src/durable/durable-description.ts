@@ -37,7 +37,7 @@ export type CheckProbe =
       readonly kind: 'tcp'
       readonly host: string
       readonly port: number
-      /** Asks gRPC's health service about this name, or with `''` about the server. Releases before 0.5.0 only connect. */
+      /** Asks gRPC's health service about this name, or with `''` about the server. */
       readonly grpcService?: string | undefined
       /** Default `false`. */
       readonly useTls?: boolean | undefined

@@ -29,8 +29,8 @@ export interface DurableRecord extends DurableDescription {
   readonly checks: readonly StoredCheck[]
   readonly maintenance: Maintenance | undefined
   /**
-   * The name of the znode that each renewal of the instance writes. It also tells this registration from a later one. Releases
-   * before 0.5.0 give it only to instances with a time to live.
+   * The name of the znode that each renewal of the instance writes. It also tells this registration from a later one. Records from
+   * before 0.5.0 have it only with a time to live.
    */
   readonly renewal: string | undefined
   /** Later writes keep it, whichever process makes them. Default `curator`. */

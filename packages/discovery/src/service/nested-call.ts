@@ -19,7 +19,7 @@ interface EnclosingRequest {
 
 const enclosing = new AsyncLocalStorage<readonly EnclosingRequest[]>()
 
-/** Runs a request of `asOwner`. `asLeader` does not use this, because 0.7.0 lets its nested calls reach the next leader. */
+/** Runs a request of `asOwner`. `asLeader` does not use this, because its nested calls may reach the next leader. */
 export async function runEnclosing<Result>(
   term: EnclosingRequest['term'],
   title: string,

@@ -32,7 +32,7 @@ export class OwnerLosses {
     const member = this.#members.get(name)!
     return () => {
       const { session, state } = member.record
-      // Members up to 0.9.0 leave no mark.
+      // Without a session, the member could leave no mark.
       if (session === undefined) return state !== 'leaving' && state !== 'draining'
       return !this.#lingering.has(session)
     }

@@ -50,8 +50,6 @@ export class ShardMember {
   #successor: string | undefined
   /** Set if the agent wants this replica to get its share before it has settled. */
   #isSummoned = false
-  /** Set if a 0.8.0 agent waits for a move. Its deadline is fixed, so the move must not be paced. */
-  #isUrgent = false
   #isBusy = false
   #busyTimer: Timer | undefined
   #loads: Loads = {}
@@ -74,9 +72,8 @@ export class ShardMember {
   async start(signal: AbortSignal): Promise<void> {
     this.#offs = [
       this.#candidacy.readiness.onChange(() => this.#publish()),
-      onHandOverNotice(({ election, to, awaitsProgress }) => {
+      onHandOverNotice(({ election, to }) => {
         if (election !== this.#paths.folder) return
-        this.#isUrgent = awaitsProgress !== true
         if (to === this.#name) this.#isSummoned = true
         else this.#successor = to
         this.#publish()
@@ -152,7 +149,6 @@ export class ShardMember {
       ...health,
       ...this.#loads,
       ...(this.#isBusy && { isBusy: true, intervalMs: undefined }),
-      ...(this.#isUrgent && { quota: undefined }),
       isSettled: this.#isSettled || this.#isSummoned || undefined,
       successor: this.#successor,
     })

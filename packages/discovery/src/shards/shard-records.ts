@@ -34,7 +34,7 @@ export interface MemberStatus {
   readonly intervalMs?: number | undefined
   /** Whether it is unready, and its own loads may be the cause. It then keeps its shards. */
   readonly isBusy?: boolean | undefined
-  /** How many shards a planned move may leave it with. The number grows as they load. Without it, moves are not paced, as in 0.8.0. */
+  /** How many shards a planned move may leave it with. The number grows as they load. Without it, moves are not paced. */
   readonly quota?: number | undefined
   /** The member that replaces this one in a restart. */
   readonly successor?: string | undefined
@@ -45,7 +45,7 @@ export interface MemberStatus {
 export interface MemberRecord extends MemberStatus {
   /** `host:pid`. */
   readonly process: string
-  /** Names the mark that the member leaves when it stops serving. Absent up to 0.9.0. */
+  /** Names the mark that the member leaves when it stops serving. Absent if the member had no session when it wrote the record. */
   readonly session?: string | undefined
   /** How long its slowest successful load has taken, rounded up to a second. */
   readonly slowestLoadMs?: number | undefined

@@ -284,7 +284,7 @@ test.each<[string, MemberStatus | undefined]>([
   ['leaves', { state: 'leaving', quota: 20 }],
   ['drains', { state: 'draining', quota: 20 }],
   ['is unready', { ...UNREADY, quota: 20 }],
-  ['has no quota, like 0.8.0', { state: 'ready' }],
+  ['has no quota', { state: 'ready' }],
 ])('assignment - the rest passes at once if the predecessor %s', (_, status) => {
   const group = passing()
   if (status === undefined) group.remove('a')

@@ -116,9 +116,12 @@ test.each([
   ['ready', true],
   ['draining', false],
   ['leaving', false],
-] as const)('fetchOwner - a 0.9.0 owner that was last seen as %s is lost: %s', async (state, expected) => {
-  const { losses, name, record, isLost } = await followedOwner()
-  losses.update(new Map([[name, { ...record, session: undefined, state }]]))
-  losses.update(new Map())
-  expect(isLost()).toBe(expected)
-})
+] as const)(
+  'fetchOwner - an owner without a mark that was last seen as %s is lost: %s',
+  async (state, expected) => {
+    const { losses, name, record, isLost } = await followedOwner()
+    losses.update(new Map([[name, { ...record, session: undefined, state }]]))
+    losses.update(new Map())
+    expect(isLost()).toBe(expected)
+  },
+)

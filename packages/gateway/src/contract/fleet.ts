@@ -45,7 +45,7 @@ export const Copy = z.object({
     .readonly()
     .optional()
     .describe('The paths of up to eight elections that it leads.'),
-  release: Release.optional().describe('Absent up to 0.7.0, and without a process.'),
+  release: Release.optional().describe('Absent without a process.'),
   childPids: z
     .array(z.int())
     .readonly()
@@ -59,7 +59,7 @@ export const Copy = z.object({
   lastCrash: z
     .object({ atMs: z.number(), cause: z.string() })
     .optional()
-    .describe('The latest failure of a replica with this number. Absent up to 0.8.0.'),
+    .describe('The latest failure of a replica with this number.'),
 })
 
 /** The agents of a cluster, and the desired state of its nodes. */
@@ -79,19 +79,16 @@ export const Fleet = z.object({
       pid: z.int(),
       capacity: z.int().describe('The number of processors.'),
       nodes: z.array(z.string()).describe('The names of its replicas that are up.'),
-      copies: z.array(Copy).optional().describe('Absent up to 0.4.0.'),
+      copies: z.array(Copy),
       memoryByPid: z
         .record(z.string(), z.int())
         .optional()
-        .describe('The resident memory of each replica in bytes. Absent up to 0.8.0.'),
+        .describe('The resident memory of each replica in bytes.'),
       runsService: z
         .boolean()
         .optional()
         .describe('Whether its replicas do more than run tasks, so that a drain stops them.'),
-      rollsBack: z
-        .boolean()
-        .optional()
-        .describe('Whether it rolls a failed restart back. Absent up to 0.7.0.'),
+      rollsBack: z.boolean().optional().describe('Whether it rolls a failed restart back.'),
       rollout: Rollout.optional().describe('Present while a restart or a rollback runs on this host.'),
       isStopped: z.boolean().optional().describe('It has seen that an operator has stopped its program.'),
       ownReplicas: z

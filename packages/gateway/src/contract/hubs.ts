@@ -11,7 +11,7 @@ export const HubsHealth = z
           state: z
             .enum(['starting', 'serving', 'away', 'silent', 'unknown'])
             .describe(
-              '`away`: it sends applications to the other hubs. `silent`: it does not answer. `unknown`: it runs 0.5.0.',
+              '`away`: it sends applications to the other hubs. `silent`: it does not answer. `unknown`: it has not reported its health yet.',
             ),
           problems: z
             .array(

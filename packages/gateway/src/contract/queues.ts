@@ -130,12 +130,8 @@ export const QueueDetails = z
       'Dedup keys that have outlasted their tasks. They count towards `bytes`.',
     ),
     waitingForRoom: Count.optional().describe('The waiting tasks that are workflows, and wait for room.'),
-    usableSlots: Count.optional().describe(
-      'Its running tasks, plus those that lack only a slot. Absent under a leader before 0.6.0.',
-    ),
-    demand: Count.optional().describe(
-      'The slots that an autoscaler should provide. Absent under a leader before 0.7.0.',
-    ),
+    usableSlots: Count.optional().describe('Its running tasks, plus those that lack only a slot.'),
+    demand: Count.optional().describe('The slots that an autoscaler should provide.'),
     waits: Waits.describe(
       'What holds its tasks back, besides busy slots and their own delays. It names up to ten keys for each reason.',
     ),

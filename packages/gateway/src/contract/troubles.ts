@@ -38,7 +38,6 @@ export const TroubleKind = z.enum([
   'programUnreachable',
   'workersDrained',
   'singleCopies',
-  'downgradeBlocked',
   'backlogFull',
 ])
 export type TroubleKind = z.infer<typeof TroubleKind>

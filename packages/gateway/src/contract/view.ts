@@ -273,7 +273,7 @@ export const Figures = z
       'From the leader: the slots that an autoscaler should provide for all jobs.',
     ),
     usableJobSlots: Count.optional().describe(
-      'The running tasks of all jobs, plus those that lack only a slot. Absent without a leader of 0.6.0 or later.',
+      'The running tasks of all jobs, plus those that lack only a slot. Absent without a leader.',
     ),
     waitingInQueues: Count.optional().describe(
       'The waiting tasks of all queues. Only in the stream of events.',

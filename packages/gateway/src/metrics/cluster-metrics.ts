@@ -21,7 +21,6 @@ const UNCOUNTED = [
   'programUnreachable',
   'workersDrained',
   'singleCopies',
-  'downgradeBlocked',
   'backlogFull',
 ] as const
 

@@ -8,7 +8,7 @@ export function hubMetrics(hubs: ClusterView['hubs']): readonly Metric[] {
   return [
     gauge(
       'conclave_hub_serving',
-      'Whether the hub serves applications. Hubs of 0.5.0 count while they answer.',
+      'Whether the hub serves applications.',
       members.map(({ name, state }) => [{ hub: name }, Number(state === 'serving' || state === 'unknown')]),
     ),
     gauge(

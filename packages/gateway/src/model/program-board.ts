@@ -33,7 +33,7 @@ export class ProgramBoard {
       const own = agents.filter(agent => (agent.program ?? null) === program.name)
       const isPlainNodes = program.name === null && !own.some(({ runsService }) => runsService)
       if (isPlainNodes) return { ...program, isPlainNodes, copies: [], events: [] }
-      const copies = own.flatMap(({ host, copies = [] }) => copies.map(copy => ({ ...copy, host })))
+      const copies = own.flatMap(({ host, copies }) => copies.map(copy => ({ ...copy, host })))
       const up = copies.filter(({ state }) => state === 'up').map(({ host, pid }) => `${host} ${pid}`)
       for (const key of up) upCopies.add(key)
       const last = this.views.find(({ name }) => name === program.name)

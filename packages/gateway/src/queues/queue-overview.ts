@@ -1,4 +1,4 @@
-import type { QueueStats, QueueWait } from '@conclave/cluster'
+import type { QueueStats } from '@conclave/cluster'
 import { MAX_LISTED_QUEUES, type ListedQueue, type QueueOverview } from '../contract/queue-overview.ts'
 import type { TrendPeriod } from '../contract/queue-trend.ts'
 
@@ -34,18 +34,10 @@ export function overviewOf(
 
 function listedOf(stats: QueueStats, lastMinute: TrendPeriod | undefined): ListedQueue {
   const { name, waiting, delayed, running, parked, dead, oldestWaitingMs } = stats
-  const waits = (stats.waits ?? evidentWaitsOf(stats)).filter(
+  const waits = (stats.waits ?? []).filter(
     (wait, _, all) => wait === all.find(({ reason }) => reason === wait.reason),
   )
   return { name, waiting, delayed, running, parked, dead, oldestWaitingMs, waits, lastMinute }
-}
-
-/** A leader before 0.5.0 reports no waits. */
-function evidentWaitsOf({ settings, tasks }: QueueStats): readonly QueueWait[] {
-  if (settings.isPaused) return [{ reason: 'paused', message: 'the queue is paused' }]
-  return tasks.flatMap(({ stalled }) =>
-    stalled === undefined ? [] : { reason: 'noWorker', message: stalled },
-  )
 }
 
 function loadOf({ waiting, delayed, running, parked, dead, lastMinute }: ListedQueue): number {

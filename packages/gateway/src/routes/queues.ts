@@ -124,7 +124,7 @@ export function queueRoutes(cluster: Cluster, clock: Clock): readonly Route[] {
         request,
         result: SweptDeadLetters,
         async handle({ params, query, chunks, signal }) {
-          // Clients of 0.3.0 may send any other body.
+          // Any other body is ignored.
           const advice = `send a filter or dryRun to /queues/{name}/tasks/${operation}`
           await refuseBody(chunks, /"(filter|dryRun)"/, advice)
           return { count: await cluster.queue(params.name)[method]({ timeoutMs: query.waitMs, signal }) }

@@ -18,12 +18,11 @@ const METRICS = [
     ofQueue: ({ usableSlots }: QueueStats) => usableSlots,
     ofJobs: ({ usableJobSlots }: Figures) => usableJobSlots,
   },
-  // A 0.6.0 leader reports only the usable slots.
   {
     path: '/demand',
     summary: 'Read how many slots an autoscaler should provide for the queues and the jobs',
-    ofQueue: ({ demand, usableSlots }: QueueStats) => demand ?? usableSlots,
-    ofJobs: ({ jobDemand, usableJobSlots }: Figures) => jobDemand ?? usableJobSlots,
+    ofQueue: ({ demand }: QueueStats) => demand,
+    ofJobs: ({ jobDemand }: Figures) => jobDemand,
   },
 ]
 
@@ -65,5 +64,5 @@ export function usableSlotRoutes(cluster: Cluster, monitor: ClusterMonitor, cloc
 
 function known(slots: number | undefined): number {
   if (slots !== undefined) return slots
-  throw new HttpError(503, 'no leader has reported the usable slots; that needs a leader with 0.6.0 or later')
+  throw new HttpError(503, 'no leader has reported the usable slots')
 }

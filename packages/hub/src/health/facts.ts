@@ -46,7 +46,7 @@ export interface PeerFacts {
   readonly closedPorts?: readonly number[] | undefined
   /** The port for followers, which a server opens while it leads or follows. Absent unless the servers of both hubs run. */
   readonly quorumPort?: { readonly port: number; readonly isOpen: boolean } | undefined
-  /** Hubs of 0.5.0 send neither this field nor those below. */
+  /** Absent without a usable answer, and until the hub has first judged its health. */
   readonly report?: HealthReport | undefined
   /** How far its clock is ahead of this hub's clock, at least. */
   readonly aheadMs?: number | undefined

@@ -332,7 +332,7 @@ function peerProblem(
       remedy: LINK_REMEDY,
       graceMs: 5_000,
     }
-  // A hub of 0.5.0 tells nothing, but it is a candidate only with a quorum and the right store.
+  // A hub without a report is a candidate only with a quorum and the right store.
   if (report !== undefined || node?.candidates.includes(nodeId) !== false) return undefined
   return {
     cause: `the hub ${name} takes no part in the election`,

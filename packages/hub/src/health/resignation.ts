@@ -34,7 +34,7 @@ function hasBetterSuccessor({ phase, node, peers }: Facts, harm: number): boolea
 function isCutOff({ phase, hasQuorum, node, peers }: Facts, harm: number): boolean {
   if (phase !== 'open' || !hasQuorum || node?.leader?.isOwn !== true) return false
   const { leader, spares } = node
-  // A hub of 0.5.0 tells nothing, so it may reach this leader.
+  // A hub without a report may reach this leader.
   const witnesses = peers.filter(
     ({ failure, report }) => failure === undefined && ((report?.harm ?? Harm.none) & Harm.out) === 0,
   )

@@ -53,7 +53,7 @@ export class StartGate {
   }
 }
 
-/** A peer that answers nobody is down. A hub of 0.5.0 sends no report, and does not tell whom it reaches. */
+/** A peer that answers nobody is down. A peer without a report has not asked this hub yet. */
 function isCutOff({ failure, answersThird, report, reaches }: PeerFacts): boolean {
   if (failure !== undefined) return answersThird === true
   return report !== undefined && reaches !== 'self'

@@ -15,7 +15,7 @@ export interface PeerState {
 /** A hub as this hub sees it. */
 export type Seen = { readonly id: number; readonly name: string } & (
   | (PeerState & { readonly problem?: undefined; readonly refusal?: undefined })
-  /** `refusal`: its answer has a newer format. */
+  /** `refusal`: its answer has a newer format, or its release is too old. */
   | { readonly problem: string; readonly isMismatch: boolean; readonly refusal?: Error }
 )
 type Known = Seen & PeerState

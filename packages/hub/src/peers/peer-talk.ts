@@ -3,12 +3,15 @@ import type { HubProblem } from '@conclave/cluster'
 import {
   acceptFormat,
   codeOf,
+  CONCLAVE_VERSION,
   isRecord,
   KeyRing,
   messageOf,
   nodeClock,
   nodePlatform,
+  oldReleaseError,
   parseJson,
+  refusalOfRelease,
   type Connection,
   type Listener,
   type Network,
@@ -19,7 +22,7 @@ import type { PeerState, Seen } from './founding.ts'
 import { listenHostOf, namesOf, portOf, SECRET_VARIABLE, type Peer } from './peer-list.ts'
 
 const ANSWER_MS = 2_000
-/** docs/reference/rules/formats.md lists the versions. Hubs of 0.5.0 neither send nor read this one. */
+/** docs/reference/rules/formats.md lists the versions. */
 const TALK_FORMAT = 1
 /** The most that a hub tells of the cause and of the remedy of its end. */
 const MAX_FAILURE_CHARS = 1_000
@@ -33,12 +36,13 @@ export interface PeerReport extends PeerState {
   readonly memoryBytes: number
 }
 
-/** Hubs of 0.5.0 omit these fields. */
 interface Extras {
+  /** The hub's release. 0.10.0 names none. */
+  readonly release?: string
   /** Tells this process from another with the same name. */
   readonly instance?: string | undefined
   readonly wallMs?: number
-  /** The value of `--machine`. Hubs up to 0.9.0 omit it. */
+  /** The value of `--machine`. */
   readonly machine?: string | undefined
   readonly health?: HealthReport | undefined
   /** Why this hub does not begin the cluster, although its peers are ready. */
@@ -89,6 +93,7 @@ export class PeerTalk {
     return this.#network.listen({ host: listenHostOf(self), port: portOf(self, 'state') }, connection => {
       this.#hearFailure(connection)
       const extras: Extras = {
+        release: CONCLAVE_VERSION,
         instance: this.#instance,
         wallMs: nodeClock.wallMs(),
         machine: this.#machine,
@@ -136,7 +141,7 @@ export class PeerTalk {
     }
   }
 
-  /** Tells the other hubs why this hub ends. Hubs up to 0.9.0 ignore the message. */
+  /** Tells the other hubs why this hub ends. */
   async tell({ cause, remedy }: Failure): Promise<void> {
     const message = { self: this.self.name, cause: oneLine(cause), remedy: oneLine(remedy) }
     await Promise.all(this.others.map(peer => this.#read(peer, JSON.stringify(message))))
@@ -189,13 +194,16 @@ export class PeerTalk {
     } catch (newer) {
       return { id, name, problem: 'is newer', isMismatch: true, refusal: newer as NewerFormatError }
     }
+    const who = `the hub ${name}`
+    const refusal =
+      'mayFound' in answer ? refusalOfRelease(who, answer['release']) : oldReleaseError(who, '0.8.0 or older')
+    if (refusal !== undefined) return { id, name, problem: 'is too old', isMismatch: true, refusal }
     if (answer['peers'] !== namesOf(this.#peers))
       return mismatch(`has other peers: ${String(answer['peers'])}`)
     if (answer['self'] !== name) return mismatch(`takes itself for ${String(answer['self'])}`)
-    const { data, isSeed, hasBackup, memoryBytes } = answer as unknown as PeerReport
+    const { data, isSeed, hasBackup, mayFound, memoryBytes } = answer as unknown as PeerReport
     this.memoryBytes.set(id, memoryBytes)
-    // Hubs up to 0.8.0 omit `mayFound`, and always have a store.
-    return { id, name, data, isSeed, hasBackup, mayFound: answer['mayFound'] !== false }
+    return { id, name, data, isSeed, hasBackup, mayFound }
   }
 
   #read(peer: Peer, message?: string): Promise<Reading> {

@@ -125,9 +125,7 @@ export class PeerWatch implements HubPeers {
     // Linux limits the rate of ICMP errors, so a port that a firewall rejects is silent at times.
     const quorumPort = doBothRun ? { port: quorum, isOpen: answers[0] === 'open' } : undefined
     this.#ports.set(peer, { closedPorts: closed, quorumPort })
-    // A hub of 0.5.0 sends no report, and refuses on the port of the quorum for as long as it follows.
-    const isOpen = answers[0] === 'open' || (answers[0] === 'refused' && facts.report === undefined)
-    if (isOpen && answers[1] === 'open') this.#openAtMs.set(peer, nodeClock.nowMs())
+    if (answers[0] === 'open' && answers[1] === 'open') this.#openAtMs.set(peer, nodeClock.nowMs())
     else this.#openAtMs.delete(peer)
     return KNOCK_EVERY_MS.closed
   }

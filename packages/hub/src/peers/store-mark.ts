@@ -6,7 +6,7 @@ const REQUEST_MS = 30_000
  * The time limit of the check. It is short, because a hub with data must also start while its store is down.
  */
 const CHECK_MS = 2_000
-/** docs/reference/rules/formats.md lists the versions. 0.5.0 writes the peers as plain text, and reads no content. */
+/** docs/reference/rules/formats.md lists the versions. A mark of 0.5.0 has the peers as plain text. */
 const MARK_FORMAT = 1
 
 /** An object in the store, which tells three lost disks from a first start. */

@@ -150,7 +150,7 @@ class Supervisor implements ServerSupervisor {
     this.#mark?.close()
     await this.closed.catch(() => {})
     await Promise.all([this.server.kill(), this.#listener?.close()])
-    // Releases up to 0.8.0 cannot undo an adoption at their start.
+    // Leave no unfinished adoption in the folder.
     await this.#folder.undoAdoption()
   }
 

@@ -1,5 +1,5 @@
 import { HUB_VERSIONS, type HubAnswer, type HubRefusal } from '@conclave/client'
-import { hashOfToken, isRecord, weaknessOf } from '@conclave/core'
+import { CONCLAVE_VERSION, hashOfToken, isRecord, refusalOfRelease, weaknessOf } from '@conclave/core'
 import type { HubSecret } from '../access/secrets.ts'
 
 export type Admission =
@@ -15,7 +15,7 @@ export function admit(
   const refuse = (code: string, message: string, isRevoked?: true): Admission => ({
     answer: { refusal: { code, message, isRevoked } },
   })
-  const { name, secret: given, versions } = isRecord(hello) ? hello : {}
+  const { name, secret: given, versions, release } = isRecord(hello) ? hello : {}
   // The time of this comparison tells only about hashes.
   const sha256 = typeof given === 'string' ? hashOfToken(given) : undefined
   const secret = secrets.find(each => each.sha256 === sha256 && each.name === name)
@@ -28,6 +28,8 @@ export function admit(
   // A preset hash does not show how good its secret is.
   const weakness = weaknessOf(given as string)
   if (weakness !== undefined) return refuse('AUTH_FAILED', `the secret '${secret.name}' is weak: ${weakness}`)
+  const tooOld = refusalOfRelease('the application', release)
+  if (tooOld !== undefined) return refuse(tooOld.code, tooOld.message)
   const version = HUB_VERSIONS.findLast(each => Array.isArray(versions) && versions.includes(each))
   if (version === undefined)
     return refuse(
@@ -35,7 +37,11 @@ export function admit(
       `the hub speaks only version ${HUB_VERSIONS.join(' and ')} of its protocol; upgrade it`,
     )
   return {
-    answer: { version, grant: { name: secret.name, scope: secret.scope, queues: secret.queues } },
+    answer: {
+      version,
+      release: CONCLAVE_VERSION,
+      grant: { name: secret.name, scope: secret.scope, queues: secret.queues },
+    },
     secret,
   }
 }

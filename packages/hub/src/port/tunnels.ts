@@ -12,8 +12,7 @@ import type { ClientProgress } from './hub-port.ts'
 
 const TICK_MS = 500
 /**
- * A tunnel ends after this many silent ticks. An application of 0.5.0 sends something every five seconds. The
- * hub counts ticks and not time, because it may stall itself.
+ * A tunnel ends after this many silent ticks. The hub counts ticks and not time, because it may stall itself.
  */
 const MAX_SILENT_TICKS = 40
 /** What all slow applications together may cost. */

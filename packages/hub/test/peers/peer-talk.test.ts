@@ -36,3 +36,21 @@ test('peer talk - a hub keeps the failure of a peer until that peer has started'
     await Promise.all(listeners.map(listener => listener.close()))
   }
 })
+
+test('peer talk - refuses a hub whose answer reveals an old release', async () => {
+  const offset = portOf(parsePeers('a,b,c', 7_000)[0]!, 'state') - 7_000
+  const peers = parsePeers(`127.0.0.1:${(await freePort()) - offset},b.invalid,c.invalid`, 7_000)
+  const [old, asking] = peers.map(peer => new PeerTalk(peers, peer, [secret]))
+  let report: object = REPORT
+  const listener = await old!.listen(() => report as never)
+  try {
+    expect((await asking!.ask(old!.self)).seen.problem).toBeUndefined()
+    report = { ...REPORT, mayFound: undefined }
+    expect((await asking!.ask(old!.self)).seen).toMatchObject({
+      isMismatch: true,
+      refusal: { code: 'OLD_RELEASE', message: expect.stringContaining('runs Conclave 0.8.0 or older') },
+    })
+  } finally {
+    await listener.close()
+  }
+})

@@ -11,7 +11,7 @@ const MAX_OWNER_LENGTH = 1_000
 /**
  * Gives a lock that a backup shows as held to a stand-in, for the whole saved time to live. The true holder is unknown: the saved
  * owner may have extended the lock, or another owner may have taken it. Unlike the block of all locks, a stand-in also holds back
- * acquisitions with a shorter time to live, and clients of 0.5.0.
+ * acquisitions with a shorter time to live.
  *
  * Resolves to `false` if the lock had expired, or has another holder. `ageMs` is the time from the last extension to the backup.
  *

@@ -35,7 +35,7 @@ export class LockFile {
     return this.#locks[0]!.lock.id
   }
 
-  /** The error to stop with if a lock file is gone. An operator can remove it, and so does 0.4.0 from another container. */
+  /** The error to stop with if a lock file is gone. An operator can remove it. */
   get loss(): DataFolderLockedError | undefined {
     const lost = this.#locks.find(({ lock }) => lock.isLost)
     if (lost === undefined) return undefined

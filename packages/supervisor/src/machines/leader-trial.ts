@@ -76,10 +76,7 @@ export class LeaderTrial {
     const effects = elections.flatMap((election): HandOverEffect[] => {
       const to = next.candidacy(election)?.address
       if (old.candidacy(election) === undefined)
-        this.#skip(
-          election,
-          'the old leader is older than 0.8.0, or does not use the lead method of a service',
-        )
+        this.#skip(election, 'the old leader does not use the lead method of a service')
       else if (to === undefined) this.#skip(election, 'its replacement is no candidate')
       else return [{ type: 'handOver', replica: this.#old, election, to }]
       return []

@@ -31,7 +31,7 @@ export interface FirstRelease {
 /** The outcomes of the latest restart with `bakeMs`. @internal */
 export interface BakeReport extends Findings {
   readonly id: string
-  /** The host awaits a verdict, so the caller should wait too. Absent up to 0.9.0. */
+  /** The host awaits a verdict, so the caller should wait too. */
   readonly isSuspect?: boolean | undefined
 }
 

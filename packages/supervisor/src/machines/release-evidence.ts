@@ -9,7 +9,7 @@ export const RECENT_MS = 60_000
 
 /** What a host tells the caller, which judges the sum of all hosts. @internal */
 export interface Findings extends Comparison {
-  /** By source: how many seconds had a failure. Absent without failures, and up to 0.9.0. */
+  /** By source: how many seconds had a failure. Absent without failures. */
   readonly failedSeconds?: Readonly<Record<string, number>> | undefined
 }
 

@@ -210,7 +210,8 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
       return []
     }
     restart.phase = 'passed'
-    if (restart.bakeMs !== undefined) restart.warnings.push(...this.#blindSpots(restart))
+    if (restart.bakeMs !== undefined && !this.#table.settings.hasStablePort)
+      restart.warnings.push('only crashes and tasks are judged, because the program has no stable port')
     return [this.#answer(restart), ...(restart.awaitsCommit ? [] : this.#commit(restart))]
   }
 
@@ -229,17 +230,6 @@ export class ReleaseMachine implements Machine<ReleaseEvent, ReleaseEffect> {
     const answer = this.#fail(restart, failure)
     if (restart.phase === 'replacing') return [...answer, { type: 'cancel' }]
     return restart.phase === 'watching' ? [...answer, ...this.#reject(restart)] : answer
-  }
-
-  /** Names what a bake cannot see on this host. */
-  #blindSpots({ successors }: Restart): readonly string[] {
-    const isOld = successors.some(({ reports }) => reports.nodeIds.length > 0 && !reports.countsAttempts)
-    return [
-      ...(this.#table.settings.hasStablePort
-        ? []
-        : ['only crashes and tasks are judged, because the program has no stable port']),
-      ...(isOld ? ['tasks are not judged, because the new release uses a Conclave older than 0.9.0'] : []),
-    ]
   }
 
   #reportBake(): void {

@@ -8,6 +8,7 @@ import {
   type Machine,
   type ReplicaReport,
   type ReplicaState,
+  refusalOfRelease,
 } from '@conclave/core'
 import { endingAfter, type Ending, type NodeExit } from './ending.ts'
 import { FreezeWatch } from './freeze-watch.ts'
@@ -252,8 +253,10 @@ export class ReplicaMachine implements Machine<ReplicaEvent, ReplicaEffect> {
     const speaksForReplica = this.reports.speaksForReplica(sender)
     this.reports.add(report, sender)
     switch (report.type) {
-      case 'alive':
-        return this.#onHeartbeat(sender, nowMs)
+      case 'alive': {
+        const refusal = refusalOfRelease('the replica', report.release)
+        return refusal === undefined ? this.#onHeartbeat(sender, nowMs) : this.#stop(refusal.message, nowMs)
+      }
       case 'mayBlock':
         this.#freeze.maxSilenceMs = Math.max(this.#freeze.maxSilenceMs, report.forMs)
         return

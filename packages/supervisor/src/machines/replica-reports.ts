@@ -33,7 +33,6 @@ export class ReplicaReports {
   member: Extract<ReplicaReport, { type: 'role' }> | undefined
   /** A replica has a node for each connection that works, in any of its processes. */
   nodeIds: readonly string[] = []
-  countsAttempts = false
   /** How far the replica has ever got with a session. */
   session: 'none' | 'connecting' | 'opened' = 'none'
   /** Whether it has connected without a timeout. Such a program serves before it has a session. */
@@ -109,7 +108,6 @@ export class ReplicaReports {
         return
       case 'joining':
         if (speaks) this.#joiner = sender
-        this.countsAttempts ||= report.countsAttempts === true
         return
       case 'role':
         if (!this.nodeIds.includes(report.nodeId))

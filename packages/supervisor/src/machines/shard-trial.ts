@@ -91,7 +91,7 @@ export class ShardTrial {
         const report = reportOf(old, election)!
         return [
           election,
-          { assigned: report.assigned, served: old.state === 'ready' ? servedBy(report) : 0, excused: 0 },
+          { assigned: report.assigned, served: old.state === 'ready' ? report.served : 0, excused: 0 },
         ]
       }),
     )
@@ -105,9 +105,9 @@ export class ShardTrial {
       const report = reportOf(this.#plan.old, path)
       if (report === undefined) continue
       remaining += report.assigned
-      debt.excused = Math.max(debt.excused, report.assigned - servedBy(report))
+      debt.excused = Math.max(debt.excused, report.assigned - report.served)
     }
-    const served = this.#loaders.reduce((sum, report) => sum + (report.served ?? 0), 0)
+    const served = this.#loaders.reduce((sum, report) => sum + report.served, 0)
     const best = this.#best
     if (served > best.served || remaining < best.remaining)
       this.wakeAtMs = nowMs + this.#table.startTimeout.ms
@@ -144,7 +144,7 @@ export class ShardTrial {
     return (
       old.reports.shards.find(report => old.isUp && this.#isMoving(report)) ??
       // Rebalancing may skip a working successor, and part of a share is enough of a trial.
-      this.#lacking.find(({ served = 0 }) => !isLate || served === 0) ??
+      this.#lacking.find(({ served }) => !isLate || served === 0) ??
       this.#loaders.find(({ isLoading }) => isLoading) ??
       this.#plan.next.reports.shards.find(report => this.#fallsShort(report))
     )
@@ -161,10 +161,10 @@ export class ShardTrial {
   /** Rebalancing may give some of the shards to a third replica, but never the last. */
   #fallsShort(report: ShardsReport): boolean {
     const debt = this.#passed!.get(report.path)
-    if (!this.#plan.isRestart || debt === undefined || servedBy(report) >= debt.served) return false
+    if (!this.#plan.isRestart || debt === undefined || report.served >= debt.served) return false
     // `#judge` fails such a successor at once.
     if (report.assigned > 1 && report.areAllFailing) return false
-    return report.assigned === 0 || report.assigned - servedBy(report) > debt.excused
+    return report.assigned === 0 || report.assigned - report.served > debt.excused
   }
 
   /** Without an overlap, the shards of the old replica have gone to the earlier successors. */
@@ -175,11 +175,6 @@ export class ShardTrial {
       isUp && release === next.release ? reports.shards : [],
     )
   }
-}
-
-/** A 0.8.0 replica reports no such count. */
-function servedBy({ served, assigned }: ShardsReport): number {
-  return served ?? assigned
 }
 
 function reportOf({ reports }: ReplicaView, path: string): ShardsReport | undefined {

@@ -44,13 +44,13 @@ export interface CopyInfo {
   readonly problem?: string | undefined
   /** The paths of up to eight of your elections that it leads. Absent if it leads none. */
   readonly leads?: readonly string[] | undefined
-  /** Absent under agents up to 0.7.0, and for a replica without a process. */
+  /** Absent for a replica without a process. */
   readonly release?: ReleaseInfo | undefined
-  /** Up to eight further processes that have a session, such as the child of `npm start`. Absent under agents up to 0.8.0. */
+  /** Up to eight further processes that have a session, such as the child of `npm start`. */
   readonly childPids?: readonly number[] | undefined
-  /** Up to eight service instances that it has registered, each as `service/id`. Absent under agents up to 0.8.0. */
+  /** Up to eight service instances that it has registered, each as `service/id`. */
   readonly instances?: readonly string[] | undefined
-  /** The latest failure of a replica with this number. `atMs` is in milliseconds since the Unix epoch. Absent under agents up to 0.8.0. */
+  /** The latest failure of a replica with this number. `atMs` is in milliseconds since the Unix epoch. */
   readonly lastCrash?: { readonly atMs: number; readonly cause: string } | undefined
 }
 
@@ -123,7 +123,6 @@ export interface RestartAnswer {
   /** The id of the request. */
   readonly id: string
   readonly problem?: string | undefined
-  /** Absent up to 0.7.0. */
   readonly warnings?: readonly string[] | undefined
 }
 

@@ -42,7 +42,7 @@ export interface HostTraffic {
   /** Its requests are only the replicas' responses. */
   readonly tallies: Tallies
   readonly latencies: Latencies
-  /** Absent without requests, and up to 0.9.0. */
+  /** Absent without requests. */
   readonly requests?: RequestTally | undefined
   /** Whether the stable port has ever had a request. */
   readonly hasRequests: boolean

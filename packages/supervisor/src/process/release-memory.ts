@@ -9,7 +9,7 @@ import { stateFolder, writeStateFile } from './state-file.ts'
 const FORMAT = 1
 
 export interface ReleaseMemory {
-  /** The name of the working folder, with its links unresolved. Absent up to 0.8.0. */
+  /** The name of the working folder, with its links unresolved. Absent in files of 0.8.0. */
   readonly link?: string | undefined
   /** The other paths are real paths. */
   readonly good?: string | undefined

@@ -116,7 +116,9 @@ test('bake - judges each queue alone, and names what it cannot see', () => {
   script.report(2, { type: 'role', nodeId: 'n', role: 'worker' })
   script.bringUp(2)
   script.end(1)
-  expect(script.take().at(-1)).toMatch(/^answer r only crashes and tasks are judged.* older than 0.9.0$/)
+  expect(script.take().at(-1)).toMatch(
+    /^answer r only crashes and tasks are judged, because the program has no stable port$/,
+  )
   attempts(2, 'busy', 100_000, 0)
   attempts(2, 'mail', 5, 5)
   script.wait(1_000 + TOTAL_FAILURE_MS)

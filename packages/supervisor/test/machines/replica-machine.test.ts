@@ -414,3 +414,13 @@ test('replica - stays routed until a stalled agent could read its heartbeats', (
   script.wait(100)
   expect(script.routes).toEqual([2])
 })
+
+test.for([
+  [undefined, undefined],
+  ['0.10.0', undefined],
+  ['0.9.0', expect.stringMatching(/^the replica runs Conclave 0.9.0, .* upgrade to 0.10.0 first/)],
+] as const)('replica - that names the release %s has the problem %s', ([release, problem]) => {
+  const script = starting()
+  script.report(1, { type: 'alive', release })
+  expect(script.machine.table.places.get(0)!.replica.problem).toEqual(problem)
+})

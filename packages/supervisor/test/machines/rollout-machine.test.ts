@@ -344,7 +344,7 @@ test('leader trial - after a failure, the old leader counts as before', () => {
 })
 
 test.each<[readonly number[], (script: Script) => void, string]>([
-  [[2], () => {}, 'the old leader is older than 0.8.0, or does not use the lead method of a service'],
+  [[2], () => {}, 'the old leader does not use the lead method of a service'],
   [[1], script => script.wait(CANDIDACY_TIMEOUT_MS), 'its replacement is no candidate'],
   [[1, 2], script => script.wait(32_000), 'the old leader could not hand over to its replacement'],
   [

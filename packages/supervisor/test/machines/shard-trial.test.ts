@@ -155,7 +155,6 @@ const LATE = failed('it has not loaded its shards of shop in time')
 test.each<[string, number, Partial<ShardsReport>]>([
   ['all are on their way back', 2, { version: 3, served: 0 }],
   ['some are on their way back', 2, { version: 3, assigned: 2, served: 2 }],
-  ['a 0.8.0 successor has lost them', 2, { version: 3 }],
   ['a third replica has got them all', 3, { version: 3, served: 0 }],
   ['it fails to load a shard that was served', 2, { version: 2, assigned: 4, served: 3 }],
 ])('shard trial - a successor that loads nothing more still fails if %s', (_, version, report) => {

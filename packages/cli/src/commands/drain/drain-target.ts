@@ -28,7 +28,7 @@ export function targetToDrain(
   usesNames: boolean = messagesUseNames(),
 ): DrainTarget {
   const ids = workers.map(({ nodeId }) => nodeId)
-  ids.push(...agents.flatMap(({ copies = [] }) => copies.map(copy => copy.name)))
+  ids.push(...agents.flatMap(({ copies }) => copies.map(copy => copy.name)))
   if (leader !== null) ids.push(leader.nodeId)
   const hosts = [...workers, ...agents].map(({ host }) => host)
   if (ids.includes(name) || hosts.includes(name)) return { id: name }

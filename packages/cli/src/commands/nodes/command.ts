@@ -138,7 +138,7 @@ async function nodes(options: NodesValues, command: Command): Promise<void> {
       await import('@conclave/cluster')
     const { workers, drained, agents } = live.status
     const directory = new ReplicaDirectory(live.status)
-    const copies = agents.flatMap(({ host, runsService, copies = [] }) =>
+    const copies = agents.flatMap(({ host, runsService, copies }) =>
       copies
         .filter(({ isNode }) => runsService === true && !isNode)
         .map(copy => describeCopy({ ...copy, condition: replicaConditionOf(copy) }, host)),
@@ -162,7 +162,7 @@ async function nodes(options: NodesValues, command: Command): Promise<void> {
     })
     // A replica that is a node has its row from its report, which lacks the release.
     const releases = new Map(
-      agents.flatMap(({ runsService, copies = [] }) =>
+      agents.flatMap(({ runsService, copies }) =>
         (runsService ? copies : []).map(({ name, release }) => [name, release]),
       ),
     )

@@ -186,7 +186,7 @@ async function actOnAll(
   const filter = definedOf({ ...filterOf(options), state: options.state })
   const bulk = { dryRun: options.dryRun, spreadMs: options.spread }
   const isPlain = Object.values({ ...filter, ...bulk }).every(value => value === undefined)
-  // A leader of 0.3.0 knows only these two.
+  // These two methods have their own names in the audit trail.
   const tasks = await (isPlain && (verb === 'retry' || verb === 'discard')
     ? queue[`${verb}Dead`]({ signal })
     : queue[methods[1]](filter, { ...bulk, signal }))

@@ -4,7 +4,7 @@ import { hostname } from 'node:os'
 import { basename, resolve } from 'node:path'
 import { isHubUrl } from '@conclave/client'
 import type { ApplyOrder, ClusterStatus } from '@conclave/cluster'
-import { ConclaveError, definedOf, forShell, realPathOf, UsageError } from '@conclave/core'
+import { ConclaveError, definedOf, forShell, oldReleaseError, realPathOf, UsageError } from '@conclave/core'
 import type { Command } from 'commander'
 import { describeEntry, readEntries, type AgentEntry } from '@conclave/host/daemon/entries/agent-entries'
 import { verified } from '@conclave/host/daemon/control/control-client'
@@ -110,6 +110,8 @@ async function apply<Values extends FileValues>(
   for (const entry of scope.entries) sessions.push(await FileSession.open(entry, interruptSignal()))
   const request = { variables: process.env as Variables, prunes, environment: values.env }
   const plans = await Promise.all(sessions.map(session => session.call('plan', request)))
+  if (plans.some(({ canRollBack }) => canRollBack !== true))
+    throw oldReleaseError('the agent', '0.9.0 or older')
   for (const { warnings, apps } of plans) {
     warnings.forEach(warn)
     for (const { name, instances: nodes } of apps)
@@ -132,8 +134,8 @@ async function apply<Values extends FileValues>(
   } catch (error) {
     if (pending.length > 0)
       say(`Not restarted: ${pending.map(({ name }) => name ?? '(unnamed)').join(', ')}.`)
-    await Promise.all(sessions.filter((_, index) => plans[index]!.canRollBack).map(rollBack))
-    if (interruptSignal().aborted && plans.some(({ canRollBack }) => canRollBack))
+    await Promise.all(sessions.map(rollBack))
+    if (interruptSignal().aborted)
       say("The agent keeps or undoes the changes so far. 'conclave status' shows which apps run.")
     throw error
   }
@@ -252,7 +254,7 @@ async function findAgentsOfFile(
     throw noAgent(
       near === undefined
         ? `no agent runs ${file}; start it with 'conclave up ${forShell(file)} --detach' (${await describeNoMatch(undefined)})`
-        : `the agent of ${describeEntry(near)} has no file, or is older than 0.9.0; use 'conclave restart --name NAME', or 'conclave down' and 'conclave up'`,
+        : `the agent of ${describeEntry(near)} has no file; use 'conclave restart --name NAME', or 'conclave down' and 'conclave up'`,
     )
   }
   if (

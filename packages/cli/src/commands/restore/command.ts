@@ -132,7 +132,7 @@ async function restore(place: string, options: RestoreValues, command: Command):
   if (!isWhole) throw new Exit(ExitCode.failure)
 }
 
-/** Reads the present stops, because a program may still be stopped, and an old hub ignores `keepStopped`. */
+/** Reads the present stops, because a program may still be stopped. */
 async function warnOfLostStops(
   { zk }: Cluster,
   name: string,
@@ -144,7 +144,7 @@ async function warnOfLostStops(
   const stopped = await readStoppedPrograms(zk, name, signal)
   for (const program of stoppedPrograms.filter(each => !stopped.includes(each)))
     warn(
-      `${program} was stopped at the backup, but its agents will run it; run 'conclave stop --name ${program}', or restore with --keep-stopped, which hubs before 0.9.0 ignore`,
+      `${program} was stopped at the backup, but its agents will run it; run 'conclave stop --name ${program}', or restore with --keep-stopped`,
     )
 }
 

@@ -48,7 +48,7 @@ export async function removeAbandonedClusters(zk: ZooKeeper): Promise<void> {
   for (const name of await clusterNames(zk)) {
     const [, pid] = OWN_NAME.exec(name) ?? []
     if (pid === undefined || signalProcess(Number(pid), 0)) continue
-    // A process in another container looks dead by its pid. Releases up to 0.4.0 take no lock, but have members.
+    // A process in another container looks dead by its pid. Its lock or its members show that it runs.
     await using lock = await lockOwnCluster(name)
     if (lock !== undefined && !(await hasMembers(zk, name))) await removeOwnCluster(zk, name)
   }

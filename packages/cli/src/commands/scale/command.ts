@@ -125,7 +125,7 @@ function tellOfProgram(
 /** Tells programs apart by the queues that their copies serve, and by whether they join the cluster. */
 function hasSeveralPrograms({ agents, workers }: ClusterStatus): boolean {
   const queuesByNode = new Map(workers.map(({ nodeId, queues = [] }) => [nodeId, queues]))
-  const programs = agents.flatMap(({ copies = [] }) => {
+  const programs = agents.flatMap(({ copies }) => {
     const copy = copies.find(({ state, name, isNode }) => (isNode ? queuesByNode.has(name) : state === 'up'))
     if (copy === undefined) return []
     return JSON.stringify(

@@ -1,7 +1,6 @@
 import type { ClusterStatus, FleetTarget } from '@conclave/cluster'
 import { parseWholeNumber, UsageError } from '@conclave/core'
 import { InvalidArgumentError } from 'commander'
-import { warn } from '../../terminal/output.ts'
 
 const MAX_NODES = 10_000
 
@@ -63,22 +62,12 @@ function presentTarget(status: ClusterStatus, name: string | undefined): FleetTa
   const program = status.programs?.find(each => each.name === (name ?? null))
   const target = name === undefined ? status.target : program?.target
   if (target) return target
-  // A hub before 0.7.0 lists no programs.
-  const running =
-    (program?.isStopped ? countAfterStart(status, name!) : program?.desired) ??
-    status.agents.filter(agent => agent.program === name).flatMap(({ nodes }) => nodes).length
+  const running = program?.isStopped ? countAfterStart(status, name!) : (program?.desired ?? 0)
   return { min: running, max: running }
 }
 
 function countAfterStart(status: ClusterStatus, name: string): number {
-  const counts = usableAgents(status, name).map(({ host, ownReplicas }) => {
-    if (ownReplicas === undefined)
-      warn(
-        `${name} counts as 0 replicas on ${host}, because an agent or hub before 0.9.0 does not report a stopped program's number.`,
-      )
-    return ownReplicas ?? 0
-  })
-  return counts.reduce((sum, each) => sum + each, 0)
+  return usableAgents(status, name).reduce((sum, { ownReplicas = 0 }) => sum + ownReplicas, 0)
 }
 
 function usableAgents({ agents, drained }: ClusterStatus, name: string | undefined): ClusterStatus['agents'] {

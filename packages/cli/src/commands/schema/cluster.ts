@@ -2,13 +2,6 @@ import { contract } from '@conclave/gateway'
 import { z } from 'zod'
 import { Count, Hex } from './hex.ts'
 
-const downgradeObstacles = z
-  .array(z.string())
-  .optional()
-  .describe(
-    'Beside a node of 0.3.0, or after `conclave downgrade`: why such a node could not serve the queues.',
-  )
-
 const {
   Configs,
   ConfigVersion,
@@ -73,9 +66,8 @@ export const Nodes = z.array(
   Figures.partial().extend({
     nodeId: z.string(),
     absence,
-    copy: Fleet.shape.agents.element.shape.copies
-      .unwrap()
-      .element.optional()
+    copy: Fleet.shape.agents.element.shape.copies.element
+      .optional()
       .describe('Only for a replica that is not a node.'),
     replica: z
       .object({
@@ -97,7 +89,7 @@ export const Nodes = z.array(
 export const Reports = z.array(
   Figures.extend({
     nodeId: z.string(),
-    version: z.string().optional().describe('The release of Conclave. Absent up to 0.3.0.'),
+    version: z.string().optional().describe('The release of Conclave.'),
     queues: z.array(ServedQueue.extend({ busySlots: Count })).optional(),
     fencingToken: z.string().nullable().describe('The term of a leader, in decimal.'),
     modules: z.array(z.string()).optional().describe('The names of the task modules.'),
@@ -130,7 +122,6 @@ export const Reports = z.array(
     ),
     isStandIn: contract.Node.shape.isStandIn,
     worksWhileLeading: contract.Node.shape.worksWhileLeading,
-    downgradeObstacles,
     backlog,
     sickWorkers: z.array(z.string()).describe('Only from the leader.'),
     store: z
@@ -207,11 +198,12 @@ export const Status = z.object({
     }),
   ),
   mixedCode: z.array(MixedCode),
-  downgradeObstacles,
   backlog,
   releases: z
     .array(z.object({ version: z.string().nullable(), nodeIds: z.array(z.string()) }))
-    .describe('The nodes that answer, by their release of Conclave. `null` stands for 0.3.0 or earlier.'),
+    .describe(
+      'The nodes that answer, by their release of Conclave. `null` stands for a node that names none.',
+    ),
   ...Fleet.shape,
   programs: z.array(contract.Program).optional().describe('Absent if no program has an agent or a target.'),
   partitions: z
@@ -265,11 +257,8 @@ export const Status = z.object({
   versionProblems: z
     .array(z.string())
     .optional()
-    .describe('Records of a newer version, and a leader that is too old.'),
-  problems: z
-    .array(Problem)
-    .optional()
-    .describe('What is wrong, with its cause and remedy. Absent up to 0.9.0.'),
+    .describe('Records of a newer version, and nodes or agents that are too old.'),
+  problems: z.array(Problem).optional().describe('What is wrong, with its cause and remedy.'),
   notChecked: z.array(z.string()).optional().describe('What a sick hub has kept the command from learning.'),
 })
 

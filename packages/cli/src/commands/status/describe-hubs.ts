@@ -15,7 +15,7 @@ export function describeHubs(hubs: HubsHealth | undefined): readonly (Shown | st
 function describeState(state: HubHealth['state']): Shown | string {
   const states = {
     serving: 'serves',
-    unknown: 'runs 0.5.0, which does not report its health',
+    unknown: 'has not reported its health yet',
     starting: paint('starts', 'warning'),
     away: paint('sends its applications away', 'bad'),
     silent: paint('does not answer', 'bad'),

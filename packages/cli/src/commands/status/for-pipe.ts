@@ -41,7 +41,6 @@ const HAVE_LINES: readonly ProblemKind[] = [
   'workersDrained',
   'mixedCode',
   'version',
-  'downgradeBlocked',
   'queuesUnserved',
   'queueStalled',
   'jobStalled',
@@ -82,9 +81,6 @@ export function describeForPipe(
     }),
     ...status.mixedCode.map(mixed => shown`code     ${paint(describeMixedCode(mixed), 'warning')}`),
     ...describeReleases(status.releases),
-    ...(status.downgradeObstacles ?? []).map(
-      obstacle => shown`  ${paint(`a leader of 0.3.0 would serve no queue: ${obstacle}`, 'bad')}`,
-    ),
     ...describePrograms(ownProgramsOf(status), problems),
     ...describeAgents(agents),
     ...(target === null ? [] : [`target   ${describeTarget(target, nounFor(unnamed))}`]),

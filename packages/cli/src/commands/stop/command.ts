@@ -31,7 +31,7 @@ async function stop({ cluster, name, signal }: Toggled): Promise<void> {
 function runningHosts({ agents }: ClusterStatus, name: string): readonly string[] {
   return agents
     .filter(
-      ({ program, isStopped, copies = [] }) =>
+      ({ program, isStopped, copies }) =>
         program === name &&
         (!isStopped || copies.some(({ state }) => state !== 'down' && state !== 'drained')),
     )

@@ -1,5 +1,13 @@
-import { codeOf, formatEndpoint, type Clock, type Endpoint, type Network } from '@conclave/core'
-import { UNENCRYPTED_NODE } from '../members/unencrypted-nodes.ts'
+import {
+  codeOf,
+  CONCLAVE_VERSION,
+  formatEndpoint,
+  oldReleaseError,
+  refusalOfRelease,
+  type Clock,
+  type Endpoint,
+  type Network,
+} from '@conclave/core'
 import type { LeaseOffer } from './lease-messages.ts'
 import { LinkError, type LinkEnd, type LinkHandler } from './link.ts'
 import type { OfferedLinks } from './offered-links.ts'
@@ -51,6 +59,7 @@ export class LeaderLink {
       leaderId,
       fencingToken: fencingToken.toString(),
       workerId,
+      release: CONCLAVE_VERSION,
       knowsPools: true,
       answersPings: true,
       lease,
@@ -85,8 +94,15 @@ export class LeaderLink {
 
   #onMessage(message: GreetingAnswer | WorkerMessage, lines: readonly string[]): void {
     switch (message.type) {
-      case 'welcome':
+      case 'welcome': {
+        const who = `node ${this.#options.workerId}`
+        const refusal =
+          'sentAt' in message
+            ? refusalOfRelease(who, message.release)
+            : oldReleaseError(who, '0.6.0 or older')
+        if (refusal !== undefined) throw new LinkError(refusal.message, refusal)
         return this.#handler.onOpen(message)
+      }
       case 'refused':
         throw new LinkError(`node ${this.#options.workerId} refused the link: ${message.reason}`)
       case 'results':
@@ -118,7 +134,7 @@ export class LeaderLink {
     if (!code.startsWith('ERR_SSL')) return this.#handler.onClose(error)
     const place = formatEndpoint(this.#options.endpoint)
     const problem = NOT_TLS_CODES.includes(code)
-      ? `answers without TLS, so probably ${UNENCRYPTED_NODE}`
+      ? 'answers without TLS'
       : "does not know the cluster's secret"
     this.#handler.onClose(new LinkError(`the process at ${place} ${problem}`, error))
   }

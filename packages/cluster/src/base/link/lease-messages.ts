@@ -12,7 +12,7 @@ export interface LeaseOffer {
   /** Names the leader's term. A hub may pass the link to the next leader, for which the ticket means something else. */
   readonly term: string
   readonly leaseMs: number
-  /** The renewal interval. 0.6.0 workers ignore it. */
+  /** The renewal interval. */
   readonly intervalMs?: number | undefined
 }
 
@@ -29,11 +29,11 @@ export interface LeaseRequest {
   readonly sentAt: Moment
   /** The worker still relies on the grace of a hub that has stopped. */
   readonly hasGrace: boolean
-  /** No answer has arrived since the previous request. Workers before 0.7.0 never set this. */
+  /** No answer has arrived since the previous request. */
   readonly isUnanswered?: true | undefined
 }
 
-/** Renews the running lease of a worker that has no link. Leaders before 0.7.0 ignore it. */
+/** Renews the running lease of a worker that has no link. */
 export interface ExtensionRequest {
   readonly type: 'extend'
   readonly workerId: string

@@ -1,3 +1,4 @@
+import { CONCLAVE_VERSION } from '@conclave/core'
 import type { HostProcess, SharedSession, Testimony } from '../members/member-process.ts'
 import type { AttemptEnd } from '../tasks/outcome.ts'
 import type { AttemptLog, TaskEvent } from '../tasks/task-event.ts'
@@ -26,7 +27,7 @@ interface Pooled {
 
 /**
  * Mixes the tasks of several `assign` messages, so that alternating names need no message per task. The worker begins none of
- * them until it has all. Nodes before 0.5.0 do not get this.
+ * them until it has all.
  */
 export interface Interleaving {
   /** The position of each item among the tasks of all these messages. */
@@ -43,7 +44,7 @@ type LeaderBody =
       /** Set for tasks of a queue. Their lines are `QueuedInput`s. */
       readonly queue?: string | undefined
       readonly task: string
-      /** The option of a job. Leaders before 0.5.0 do not send it. */
+      /** The option of a job. */
       readonly attempts?: number | undefined
       /** How long each attempt may take. Absent: no limit. */
       readonly timeoutMs?: number | undefined
@@ -57,7 +58,7 @@ type LeaderBody =
       readonly isLazy?: true | undefined
       /** A rate limit waits for the start of each task, so the worker must report it at once. */
       readonly isPaced?: true | undefined
-      /** The tasks have one attempt. Nodes before 0.5.0 ignore this field and the next. */
+      /** The tasks have one attempt. */
       readonly isAtMostOnce?: true | undefined
       /** The tasks count towards a limit of concurrency. */
       readonly isLimited?: true | undefined
@@ -66,7 +67,7 @@ type LeaderBody =
       readonly interleaving?: Interleaving | undefined
       readonly items: readonly AssignedItem[]
     }
-  /** Report the results of all earlier assignments without delay. Nodes up to release 0.3.0 do that anyway, and ignore this. */
+  /** Report the results of all earlier assignments without delay. */
   | { readonly type: 'hurry'; readonly only?: AwaitedTask | undefined }
   /**
    * The worker can delete these results: they are durable, or the tasks will run again. A task that still runs is cancelled. With
@@ -82,10 +83,9 @@ type LeaderBody =
   | { readonly type: 'drop'; readonly jobId: string; readonly isLost?: true | undefined }
   /**
    * Return the tasks of these jobs that wait for a slot. With `isStrict`, return all that have not begun, and answer `recalled`.
-   * Nodes of release 0.2.0 ignore this message.
    */
   | { readonly type: 'recall'; readonly jobIds: readonly string[]; readonly isStrict?: true | undefined }
-  /** Like `isLimited`, for the tasks that the worker already has. Nodes before 0.6.0 ignore this message. */
+  /** Like `isLimited`, for the tasks that the worker already has. */
   | { readonly type: 'limit'; readonly jobId: string }
   /** Each line is a JSON array of durable entries, for the running attempt with the index at its position. */
   | { readonly type: 'journal'; readonly jobId: string; readonly items: readonly number[] }
@@ -110,16 +110,16 @@ type WorkerBody =
     })
   /**
    * These attempts have begun, and still run. A worker says so within 200 ms, on each new link, and before each
-   * `recalled`. Leaders before 0.5.0 ignore this.
+   * `recalled`.
    */
   | { readonly type: 'begun'; readonly items: readonly BegunItem[] }
   /** Each line is the `StepRequests` of the running attempt with the index at its position. `journal` follows. */
   | { readonly type: 'steps'; readonly jobId: string; readonly items: readonly number[] }
-  /** Like `steps`, but each line is an `AttemptLog.progress`. Leaders before 0.5.0 ignore this. */
+  /** Like `steps`, but each line is an `AttemptLog.progress`. */
   | { readonly type: 'progress'; readonly jobId: string; readonly items: readonly number[] }
-  /** These running attempts have begun or ceased to wait for other tasks. Leaders of release 0.2.0 ignore this. */
+  /** These running attempts have begun or ceased to wait for other tasks. */
   | { readonly type: 'waits'; readonly waits: readonly WaitItem[] }
-  /** Updates `WorkerIntroduction.sentAt`. Leaders before 0.7.0 ignore this. */
+  /** Updates `WorkerIntroduction.sentAt`. */
   | { readonly type: 'clock'; readonly sentAt: Moment }
   /** See `ThreadPermit.checkStep`. */
   | { readonly type: 'stepPing' }
@@ -145,11 +145,12 @@ export type Greeting =
       /** Decimal. */
       readonly fencingToken: string
       readonly workerId: string
-      /** Absent for leaders of release 0.3.0, which ignore pools. */
-      readonly knowsPools?: true | undefined
-      /** Absent for leaders before 0.5.0, which do not know `stepPing`. */
-      readonly answersPings?: true | undefined
-      /** For a node without a port. Absent for leaders before 0.6.0. */
+      /** The leader's release. 0.10.0 names none. */
+      readonly release?: string | undefined
+      /** 0.10.0 workers read this field and the next. */
+      readonly knowsPools: true
+      readonly answersPings: true
+      /** For a node without a port. */
       readonly lease?: LeaseOffer | undefined
     }
   /** A node without a port opens the link itself. The other side says `hello` once it leads, and may `observe` at any time. */
@@ -164,8 +165,13 @@ export type Greeting =
   /** Asks for reports until the end of the connection. With `isSparse`, the node leaves most of them out. */
   | { readonly type: 'observe'; readonly isSparse?: boolean | undefined }
   | { readonly type: 'unobserve' }
-  /** Opens a link to a service. All further messages go to the service. */
-  | { readonly type: 'use'; readonly service: NodeService; readonly nodeId: string }
+  /** Opens a link to a service. All further messages go to the service. 0.10.0 names no `release`. */
+  | {
+      readonly type: 'use'
+      readonly service: NodeService
+      readonly nodeId: string
+      readonly release?: string
+    }
 
 /**
  * The services that a node offers to other processes of the cluster. `calls` runs tasks and answers directly. `events`
@@ -177,7 +183,7 @@ export type NodeService = 'calls' | 'events' | 'values' | 'queues'
 /** The answer to a `Greeting`. */
 export type GreetingAnswer =
   /** The link is open. */
-  | ({ readonly type: 'welcome' } & WorkerIntroduction)
+  | Welcome
   /** With `isBlocked`, the watchdog answers for a node that lives. */
   | { readonly type: 'refused'; readonly reason: string; readonly isBlocked?: boolean }
   | {
@@ -188,7 +194,7 @@ export type GreetingAnswer =
       readonly credentials?: SharedSession
     }
   | { readonly type: 'testimony'; readonly testimony: Testimony }
-  /** The service is open. From 0.6.0 on, a node names its release, and each link for calls. */
+  /** The service is open. The node names its release, and each link for calls. */
   | {
       readonly type: 'ready'
       readonly tasks: readonly string[]
@@ -200,27 +206,39 @@ export type GreetingAnswer =
   /** The report of a node without a port. */
   | { readonly type: 'relayed'; readonly report: NodeReport }
 
+export interface Welcome extends WorkerIntroduction {
+  readonly type: 'welcome'
+  /** The worker's release. 0.10.0 names none. */
+  readonly release?: string | undefined
+  /** 0.10.0 leaders read this field and the next. */
+  readonly runsQueues: true
+  readonly reportsStarts: true
+}
+
+export function welcomeOf(introduction: WorkerIntroduction): Welcome {
+  return {
+    type: 'welcome',
+    ...introduction,
+    release: CONCLAVE_VERSION,
+    runsQueues: true,
+    reportsStarts: true,
+  }
+}
+
 /** How a worker describes itself to a new leader. */
 export interface WorkerIntroduction {
   /** Identifies the process. A later process with the same node id has another incarnation. */
   readonly incarnation: string
   readonly hostProcess?: HostProcess | undefined
-  /**
-   * The session to end when the death of the process is proven. Nodes of release 0.2.0 send and read the field `session`
-   * instead. They end sessions without a proof, so they must not learn this one.
-   */
+  /** The session to end when the death of the process is proven. */
   readonly credentials?: SharedSession
   readonly slots: number
   readonly tasks: readonly string[]
   /** The tasks that the worker does not take while its health checks fail. They are not in `tasks`. */
   readonly withheldTasks?: readonly string[] | undefined
   readonly labels: readonly string[]
-  /** Absent for nodes of release 0.2.0. */
-  readonly runsQueues?: boolean | undefined
-  /** The worker sends `begun`. Absent for nodes before 0.5.0. */
-  readonly reportsStarts?: true | undefined
-  /** The leader derives `assignedAt` from it, so deadlines need no synchronized clocks. Absent before 0.7.0. */
-  readonly sentAt?: Moment | undefined
+  /** The leader derives `assignedAt` from it, so deadlines need no synchronized clocks. */
+  readonly sentAt: Moment
   /** The worker has taken the leader's offer of a lease. */
   readonly holdsLease?: true | undefined
   readonly codeVersion?: string | undefined
@@ -233,13 +251,15 @@ export interface WorkerIntroduction {
 /** Slots of a node that serve one queue. The leader treats each pool as a worker of its own. */
 export interface PoolIntroduction extends Pick<
   WorkerIntroduction,
-  'incarnation' | 'slots' | 'tasks' | 'withheldTasks' | 'labels' | 'codeVersion' | 'held' | 'reportsStarts'
+  'incarnation' | 'slots' | 'tasks' | 'withheldTasks' | 'labels' | 'codeVersion' | 'held'
 > {
+  /** 0.10.0 leaders read this. */
+  readonly reportsStarts: true
   readonly name: string
   readonly queue: string
   /** The `tasks` belong to no module. See `handlerNameOf`. */
   readonly hasHandlers: boolean
-  /** The handlers also run jobs, and the tasks of these queues. Absent for nodes before 0.5.0. */
+  /** The handlers also run jobs, and the tasks of these queues. */
   readonly helpsWith?: readonly string[] | undefined
   readonly isPaused: boolean
 }
@@ -281,11 +301,11 @@ export type HeldItem = readonly [index: number, attempt: number]
 /** Names a backlog to which a worker's tasks belong. */
 export interface JobName {
   readonly jobId: string
-  /** Tells jobs with the same id apart. Absent for queues, and for nodes up to release 0.3.0. */
+  /** Tells jobs with the same id apart. Absent for queues. */
   readonly submittedAtMs?: number | undefined
 }
 
 export type HeldBacklogs = readonly (JobName & { readonly items: readonly HeldItem[] })[]
 
-/** A `hurry` covers the tasks up to this task. Nodes of release 0.4.0 hurry all tasks. */
+/** A `hurry` covers the tasks up to this task. */
 export type AwaitedTask = readonly [jobId: string, index: number]

@@ -1,5 +1,12 @@
-import { formatEndpoint, type Clock, type Endpoint, type Network, type Timer } from '@conclave/core'
-import { LAST_UNNAMED_RELEASE } from '../members/releases.ts'
+import {
+  CONCLAVE_VERSION,
+  formatEndpoint,
+  refusalOfRelease,
+  type Clock,
+  type Endpoint,
+  type Network,
+  type Timer,
+} from '@conclave/core'
 import { Link, LinkError, type LinkEnd, type LinkHandler } from './link.ts'
 import type { Greeting, GreetingAnswer, NodeService } from './messages.ts'
 import { OwnLink, type LocalNode } from './own-link.ts'
@@ -21,7 +28,7 @@ export interface ServiceLinkOptions {
 
 export interface ServiceLinkHandler {
   /** `tasks` are the full names of the tasks that the node can run. */
-  onOpen(tasks: readonly string[], linkId: string | undefined, release: string): void
+  onOpen(tasks: readonly string[], linkId: string | undefined): void
   onMessage(message: unknown, lines: readonly string[]): void
   /** Called once, even if the link never opened. */
   onClose(error?: Error): void
@@ -49,14 +56,16 @@ export class ServiceLink {
       this.isNodeBlocked = answer.type === 'refused' && answer.isBlocked === true
       if (answer.type === 'refused') throw new LinkError(`node ${nodeId} refused the link: ${answer.reason}`)
       if (answer.type !== 'ready') throw new LinkError(`node ${nodeId} answered '${answer.type}'`)
+      const refusal = refusalOfRelease(`node ${nodeId}`, answer.release ?? '0.5.0 or older')
+      if (refusal !== undefined) throw new LinkError(refusal.message, refusal)
       isOpen = true
       this.#opening.cancel()
-      handler.onOpen(answer.tasks, answer.linkId, answer.release ?? LAST_UNNAMED_RELEASE)
+      handler.onOpen(answer.tasks, answer.linkId)
     }
     const events: LinkHandler = {
       onConnect: () => {
         this.hasConnected = true
-        this.#link.send({ type: 'use', service, nodeId } satisfies Greeting)
+        this.#link.send({ type: 'use', service, nodeId, release: CONCLAVE_VERSION } satisfies Greeting)
       },
       onMessage: (message, lines) => {
         if (isOpen) handler.onMessage(message, lines)

@@ -1,16 +1,22 @@
-import type { Clock, Connection } from '@conclave/core'
+import {
+  CONCLAVE_VERSION,
+  oldReleaseError,
+  refusalOfRelease,
+  type Clock,
+  type Connection,
+} from '@conclave/core'
 import type { HostProcess, SharedSession, Testimony } from '../members/member-process.ts'
 import type { NodeReport } from '../members/node-report.ts'
-import { CONCLAVE_VERSION } from '../members/version.ts'
 import type { ExtensionRequest, LeaseOffer } from './lease-messages.ts'
 import { LinkError, type LinkEnd, type LinkHandler, type UnstartedLink } from './link.ts'
-import type {
-  Greeting,
-  GreetingAnswer,
-  LeaderMessage,
-  NodeService,
-  WorkerIntroduction,
-  WorkerMessage,
+import {
+  welcomeOf,
+  type Greeting,
+  type GreetingAnswer,
+  type LeaderMessage,
+  type NodeService,
+  type WorkerIntroduction,
+  type WorkerMessage,
 } from './messages.ts'
 import { startLink } from './own-link.ts'
 
@@ -56,7 +62,6 @@ export interface OfferedService extends ServiceHandler {
 export interface LeaderHello {
   readonly leaderId: string
   readonly fencingToken: bigint
-  readonly knowsPools: boolean
   readonly lease: LeaseOffer | undefined
 }
 
@@ -78,8 +83,6 @@ export interface WorkerLinkHandler {
 
 /** The worker's side of a link. It accepts the connection, unless it has no port. */
 export class WorkerLink {
-  /** Whether the leader knows `stepPing`. */
-  answersPings = false
   readonly #options: WorkerLinkOptions
   readonly #handler: WorkerLinkHandler
   readonly #link: LinkEnd
@@ -168,20 +171,22 @@ export class WorkerLink {
     leaderId,
     fencingToken,
     workerId,
-    knowsPools,
+    release,
     answersPings,
     lease,
   }: Greeting & { readonly type: 'hello' }): void {
-    this.answersPings = answersPings === true
     try {
       if (workerId !== this.#options.workerId) throw new LinkError(`it is node ${this.#options.workerId}`)
+      const who = `the leader ${leaderId}`
+      const refusal =
+        answersPings === true ? refusalOfRelease(who, release) : oldReleaseError(who, '0.4.0 or older')
+      if (refusal !== undefined) throw new LinkError(refusal.message, refusal)
       const introduction = this.#handler.onLeader({
         leaderId,
         fencingToken: BigInt(fencingToken),
-        knowsPools: knowsPools === true,
         lease,
       })
-      this.#answer({ type: 'welcome', ...introduction })
+      this.#answer(welcomeOf(introduction))
     } catch (error) {
       if (!(error instanceof LinkError)) throw error
       return this.#answer({ type: 'refused', reason: error.message })
@@ -189,9 +194,12 @@ export class WorkerLink {
     this.#handler.onOpen()
   }
 
-  #onVisitor({ service, nodeId }: Greeting & { readonly type: 'use' }): void {
+  #onVisitor(greeting: Greeting & { readonly type: 'use' }): void {
+    const { service, nodeId, release } = greeting
+    const refusal = refusalOfRelease('the application', release)
+    if (refusal !== undefined) return this.#answer({ type: 'refused', reason: refusal.message })
     if (nodeId !== this.#options.workerId) {
-      this.#service = this.#options.forwarder?.forward({ type: 'use', service, nodeId }, this.#link)
+      this.#service = this.#options.forwarder?.forward(greeting, this.#link)
       if (this.#service !== undefined) return
       return this.#answer({ type: 'refused', reason: `it is node ${this.#options.workerId}` })
     }

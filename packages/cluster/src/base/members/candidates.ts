@@ -5,7 +5,6 @@ import { ignoring } from '../znodes/ignoring.ts'
 import { ClusterLayout } from '../znodes/layout.ts'
 import { readPublishedToken } from '../znodes/term-tokens.ts'
 import { candidateOf, type Candidate } from './candidate-data.ts'
-import { FIRST_RELEASE_WITH, isBefore, type NodeRelease } from './releases.ts'
 
 /** A candidate in the election of a cluster. */
 export interface ListedCandidate {
@@ -35,21 +34,6 @@ export class Candidates {
     const candidates = found.flatMap(place => place ?? []).sort((a, b) => Number(a.czxid - b.czxid))
     this.#known = new Map(candidates.map(place => [place.path, place]))
     return candidates
-  }
-
-  /** Returns the candidate with the oldest release, if that is older than this release. It may lead at any moment. */
-  async oldestBefore(release: string): Promise<NodeRelease | undefined> {
-    if ((await this.#zk.exists(this.#path)) === null) return undefined
-    let oldest: NodeRelease | undefined
-    for (const { node } of await this.read())
-      if (node !== undefined && isBefore(node.release, oldest?.release ?? release))
-        oldest = { nodeId: node.nodeId, release: node.release }
-    return oldest
-  }
-
-  /** Whether a candidate knows no store, and uses zxids as fencing tokens. */
-  async hasOldNode(): Promise<boolean> {
-    return (await this.oldestBefore(FIRST_RELEASE_WITH.store)) !== undefined
   }
 
   /** Returns the fencing token of the present leader or its stand-in, as of this call or later. */

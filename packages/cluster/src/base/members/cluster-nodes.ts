@@ -130,7 +130,6 @@ function infoOf(leader: Leader | null): LeaderInfo | undefined {
   return candidate && { ...candidate, fencingToken: leader!.fencingToken }
 }
 
-/** The handlers of 0.4.0 take no calls, and their nodes name no pools. */
 function poolsOf(payload: unknown): CallablePool[] {
   const { queues = [], presence } = registeredWorkerOf(payload) ?? {}
   return queues.flatMap(({ queue, handlers, state }, at) => {

@@ -10,7 +10,7 @@ export interface HubProblem {
 export interface HubHealth {
   /** Among three hubs: its entry in `--peers`, with the port. */
   readonly name: string
-  /** `away`: it sends applications to the other hubs. `silent`: it does not answer. `unknown`: it runs 0.5.0. */
+  /** `away`: it sends applications to the other hubs. `silent`: it does not answer. `unknown`: it has not reported its health yet. */
   readonly state: 'starting' | 'serving' | 'away' | 'silent' | 'unknown'
   readonly problems: readonly HubProblem[]
 }

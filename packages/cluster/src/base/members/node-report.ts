@@ -19,12 +19,12 @@ export interface NodeReport {
   /** The name of the machine. */
   readonly host: string
   readonly pid: number
-  /** The node's release of Conclave, such as `0.4.0`. Absent up to 0.3.0. */
+  /** The node's release of Conclave, such as `0.11.0`. */
   readonly version?: string | undefined
   readonly role: NodeRole
   /** The node is not elected, but does the work of a leader that is probably dead. Its role stays `worker`. */
   readonly isStandIn?: boolean | undefined
-  /** Whether the node takes its share of the work while it leads. Absent up to release 0.3.0. */
+  /** Whether the node takes its share of the work while it leads. */
   readonly worksWhileLeading?: boolean | undefined
   /** The term of a leader. */
   readonly fencingToken: string | null
@@ -37,7 +37,7 @@ export interface NodeReport {
   readonly threads?: number | undefined
   /** The version of the node's task code. Absent without task modules. */
   readonly codeVersion?: string | undefined
-  /** The names of the node's task modules. Absent for nodes of release 0.2.0. */
+  /** The names of the node's task modules. */
   readonly modules?: readonly string[] | undefined
   /** Only in the first report to an observer: a short hash of each file that `codeVersion` covers. */
   readonly fileHashes?: readonly string[] | undefined
@@ -69,7 +69,7 @@ export interface NodeReport {
    * port sets it.
    */
   readonly nextReportMs?: number | undefined
-  /** The node's use of the cluster's store and of its `valueStore`. Absent without either, and up to the release 0.3.0. */
+  /** The node's use of the cluster's store and of its `valueStore`. Absent without either. */
   readonly store?:
     | {
         /** Since the start of the process. */
@@ -89,15 +89,13 @@ export interface NodeReport {
   readonly jobs: readonly JobProgress[]
   /** How many jobs have results, but did not fit into `jobs`. If this is absent, the missing jobs have no results. */
   readonly omittedJobs?: number | undefined
-  /** Only from the leader, from 0.6.0: the running tasks of all jobs, plus those that lack only a slot. */
+  /** Only from the leader: the running tasks of all jobs, plus those that lack only a slot. */
   readonly usableJobSlots?: number | undefined
-  /** Only from the leader, from 0.7.0: the slots that an autoscaler should provide for all jobs. */
+  /** Only from the leader: the slots that an autoscaler should provide for all jobs. */
   readonly jobDemand?: number | undefined
   /** Only from the leader: the workers that fail tasks which succeed elsewhere. They get only probes. */
   readonly sickWorkers: readonly string[]
-  /** Only from the leader, beside a node of 0.3.0 or after `conclave downgrade`: why such a node could not serve the queues. */
-  readonly downgradeObstacles?: readonly string[] | undefined
-  /** Only from a leader that serves queues: how near all queues together are to the limit that refuses adds. Absent up to 0.9.0. */
+  /** Only from a leader that serves queues: how near all queues together are to the limit that refuses adds. */
   readonly backlog?:
     | {
         /** The used share of the nearest limit. Adds wait from 1 on. */
@@ -130,7 +128,6 @@ export type RoleReport = Pick<
   | 'sickWorkers'
   | 'stored'
   | 'backlog'
-  | 'downgradeObstacles'
   | 'hubs'
 >
 

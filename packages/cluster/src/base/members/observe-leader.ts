@@ -61,7 +61,6 @@ export function withToken(
   leader: Pick<Leader, 'data' | 'fencingToken'>,
   published: PublishedToken | undefined,
 ): LeaderInfo | null {
-  if (candidateOf(leader.data)?.countsTokens !== true) return infoOf(leader)
   return published?.zxid === leader.fencingToken
     ? infoOf({ data: leader.data, fencingToken: published.token })
     : null

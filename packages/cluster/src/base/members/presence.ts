@@ -2,7 +2,7 @@ import { isCount, isRecord } from '@conclave/core'
 import type { HostProcess } from './member-process.ts'
 import { isWorkerPayload, type WorkerPayload } from './worker-payload.ts'
 
-/** What a leader needs to judge a worker that it cannot reach. Nodes before 0.5.0 do not publish it. */
+/** What a leader needs to judge a worker that it cannot reach. */
 export interface Presence {
   readonly sessionTimeoutMs: number
   readonly incarnation: string

@@ -20,7 +20,7 @@ export interface UnreachableWorker {
   readonly reason: string
 }
 
-/** What the leader has published about an unreachable worker. Leaders before 0.6.0 publish no absence. */
+/** What the leader has published about an unreachable worker. */
 export interface Unreachability {
   readonly unreachable: string
   readonly absence?: WorkerAbsence

@@ -7,7 +7,7 @@ export interface WorkerPayload {
   readonly slots: number
   readonly tasks: readonly string[]
   readonly labels: readonly string[]
-  /** A hash of the node's task code. Absent without task modules, and for nodes of release 0.2.0. */
+  /** A hash of the node's task code. Absent without task modules. */
   readonly codeVersion?: string | undefined
   /** How many threads the slots share. Absent: each slot has its own thread. */
   readonly threads?: number | undefined

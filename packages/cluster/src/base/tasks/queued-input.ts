@@ -2,7 +2,6 @@ import type { JournalEntry } from './journal-entry.ts'
 
 /** What an attempt at a queued task gets besides its input. */
 export interface QueuedExtras {
-  /** Leaders of release 0.3.0 send neither this nor `maxAttempts` and the keys. */
   readonly addedAtMs?: number | undefined
   readonly maxAttempts?: number | undefined
   readonly key?: string | undefined
@@ -22,15 +21,15 @@ export interface QueuedExtras {
   readonly keepsLog?: true | undefined
   /** The task has `maxLosses`, so it may begin again even if it has one attempt. */
   readonly mayBeLost?: true | undefined
-  /** Earlier attempts and losses have left the task no further attempt. Leaders before 0.6.0 do not send it. */
+  /** Earlier attempts and losses have left the task no further attempt. */
   readonly isLast?: true | undefined
-  /** The task has been a dead letter. Leaders before 0.7.0 do not send it. */
+  /** The task has been a dead letter. */
   readonly wasDead?: true | undefined
-  /** It died of an `UnrecoverableError`, so any attempt may be its last. Leaders before 0.7.0 do not send it. */
+  /** It died of an `UnrecoverableError`, so any attempt may be its last. */
   readonly wasUnrecoverable?: true | undefined
-  /** The time from the assignment to the task's deadline. Leaders before 0.7.0 do not send it. */
+  /** The time from the assignment to the task's deadline. */
   readonly expiresInMs?: number | undefined
-  /** How much longer the caller of a durable call waits. Absent with a caller or a leader before 0.9.0. */
+  /** How much longer the caller of a durable call waits. */
   readonly callTimeoutMs?: number | undefined
 }
 
@@ -46,7 +45,7 @@ export function encodeQueuedInput({ taskId, input, extras }: QueuedInput): strin
   return extras === undefined ? `${taskId}\t${input}` : `${taskId}\t${input}\t${JSON.stringify(extras)}`
 }
 
-/** The end of the line of a task that has no other extras. Workers of release 0.3.0 find no fields in this array. */
+/** The end of the line of a task that has no other extras. */
 export function plainExtrasOf(addedAtMs: number, maxAttempts: number): string {
   return `\t[${addedAtMs},${maxAttempts}]`
 }

@@ -28,17 +28,15 @@ export interface TaskPlacing {
   readonly dedupKey?: string | undefined
   readonly dedupMs?: number | undefined
   readonly debounceKey?: string | undefined
-  /** It is no part of the kind, because leaders before 0.5.0 must compute the same ids of kinds. They ignore it. */
+  /** It is no part of the kind, because the ids of stored kinds must not change. */
   readonly maxLosses?: number | undefined
-  /** Leaders before 0.5.0 ignore these two as well. */
   readonly retentionMs?: number | undefined
   readonly deadLetterMs?: number | undefined
-  /** Leaders before 0.6.0 would ignore these two, so they must never get them. */
   readonly expiresInMs?: number | undefined
   readonly expiresAtMs?: number | undefined
-  /** How long the caller of a durable call waits. The task does not expire then. Leaders before 0.9.0 ignore it. */
+  /** How long the caller of a durable call waits. The task does not expire then. */
   readonly callTimeoutMs?: number | undefined
-  /** The option `id`. Leaders of 0.3.0 would ignore it, so they must never get it. */
+  /** The option `id`. */
   readonly ownId?: string | undefined
   /** The W3C `traceparent` of the add. */
   readonly trace?: string | undefined
@@ -126,7 +124,7 @@ export interface StepRequests {
   readonly restart?: Restart | undefined
 }
 
-/** With this `seen`, a leader of 0.3.0 fails the task. Otherwise it would park the task for ever. */
+/** A restart takes the form of parking, and the leader ignores its `seen`. */
 export function encodeRestart(restart: Restart): string {
   return JSON.stringify({ seen: MAX_JOURNAL_ENTRIES, requests: [], restart } satisfies StepRequests)
 }

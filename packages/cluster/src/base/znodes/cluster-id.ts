@@ -54,7 +54,7 @@ export async function writeClusterId(source: ClusterZnodes, id?: Uint8Array): Pr
   if (identity !== undefined) await zk.multi(writeOps(layout, identity, znodes))
 }
 
-/** Nodes of release 0.3.0 read only the znode `values`, so after a change they use an empty folder. */
+/** Reports a znode `values` that differs from its copy. */
 export async function identityDamage(source: ClusterZnodes): Promise<Damage[]> {
   const { values, stored } = await read(source)
   if (stored === undefined || values === undefined || values.data?.equals(stored.id) === true) return []

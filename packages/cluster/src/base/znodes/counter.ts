@@ -4,7 +4,7 @@ import { ignoring } from './ignoring.ts'
 import type { ClusterLayout } from './layout.ts'
 import { putOp } from './requests.ts'
 
-/** Numbers stay below 10^15 until 2056. Nodes of release 0.3.0 cannot parse the id of a child with more digits. */
+/** Numbers stay below 10^15 until 2056. */
 const EPOCH_MS = Date.UTC(2025, 0, 1)
 const NUMBERS_PER_MS = 1_000
 /** Above the ids of release 0.3.0, even if the clock of the servers is before the epoch. */

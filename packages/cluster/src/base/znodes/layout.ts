@@ -52,7 +52,7 @@ export const WORKERS_SERVICE = 'workers'
  *                        /identity            a copy of `values`, with the birth of the root
  *                        /counter             the next number for ids, tickets and fencing tokens
  *                        /leader-token        the fencing token of the elected leader
- *                        /old-nodes           when a node up to 0.3.0 has last joined or left, or that one will join
+ *                        /old-nodes           the announcement of a downgrade to 0.3.0, which only leaders up to 0.10.0 read
  *                        /audit/<n>           an audit line that no leader has logged yet
  *                        /backups             one ephemeral per backup that is being written; each whole backup touches the parent
  *                        /value-copies/<name> a large value that only one host has, in parts

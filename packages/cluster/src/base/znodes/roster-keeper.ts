@@ -37,12 +37,10 @@ export class RosterKeeper implements Duty {
   #timer: Timer | undefined
   #settingsTimer: Timer | undefined
   #settingsPauseMs = 0
-  #isClosed: boolean
+  #isClosed = false
 
-  /** Pass `isWanted: false` while a node without a roster may lead. It would remove jobs, and leave their entries. */
-  constructor(term: Term, { isWanted }: { readonly isWanted: boolean }) {
+  constructor(term: Term) {
     this.#term = term
-    this.#isClosed = !isWanted
   }
 
   /** Call this before the first job is reported. */

@@ -1,4 +1,4 @@
-// The secret is random, and release 0.3.0 accepts no checksum in it. So its entry in the roster has a fingerprint of each key that
+// The secret is random, and its format has no room for a checksum. So its entry in the roster has a fingerprint of each key that
 // Conclave has put there.
 
 import { createHash } from 'node:crypto'

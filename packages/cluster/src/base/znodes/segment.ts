@@ -91,7 +91,7 @@ export function withBegun(
   return [begun, ...lists.filter(({ items }) => items.some(([index]) => isOpen(index)))]
 }
 
-/** There must be a list. Leaders of 0.3.0 read only the first. */
+/** There must be a list. */
 export function encodeBegun([first, ...others]: readonly Begun[]): Buffer {
   return withChecksum(JSON.stringify(others.length === 0 ? first : { ...first, others }))
 }
@@ -129,7 +129,7 @@ export interface RecordedResult {
 
 /**
  * `[index, 1 for a failure, attempt, "worker", value, "code version"]`. The fields that a new leader needs come first, so
- * that it need not parse the value. The version is optional, and readers of release 0.2.0 ignore it.
+ * that it need not parse the value. The version is optional.
  */
 export function encodeResult(result: RecordedResult): string {
   const failed = result.end === 'failed' ? 1 : 0

@@ -17,15 +17,8 @@ const TOKENS_PER_RANGE = 10_000
 export interface TermTokens {
   /** The leader's own token. */
   readonly first: bigint
-  /** Whether the tokens come from the counter. See `keepsZxids`. */
-  readonly isCounted: boolean
   /** Returns a token above those of all attempts that were assigned before the write with this zxid. */
   after(zxid: bigint): bigint
-}
-
-/** Nodes up to release 0.3.0 use zxids as tokens. */
-export function zxidTokens({ fencingToken }: Pick<Office, 'fencingToken'>): TermTokens {
-  return { first: fencingToken, isCounted: false, after: zxid => (zxid > fencingToken ? zxid : fencingToken) }
 }
 
 /** The content of `layout.leaderToken`: the token of the leader that was elected at this zxid. */
@@ -49,46 +42,28 @@ export async function readPublishedToken(
   return znode && decodePublishedToken(znode.data)
 }
 
-/**
- * Whether tokens must still be zxids. An old node may lead later during an upgrade, and stores would refuse it after a token from
- * the counter. A cluster that has used the counter never goes back.
- */
-export async function keepsZxids(
-  zk: ZooKeeper,
-  layout: ClusterLayout,
-  hasOldNode: () => Promise<boolean>,
-): Promise<boolean> {
-  const [published, isMixed] = await Promise.all([readPublishedToken(zk, layout), hasOldNode()])
-  return isMixed && published?.token === published?.zxid
-}
-
 export interface TokenOptions extends ClusterZnodes {
   readonly lease: Office
-  readonly hasOldNode: () => Promise<boolean>
   /** Whether the term begins with an election. Other processes then observe its token. */
   readonly isElected: boolean
 }
 
 /** Takes the tokens for a term that has just begun. Throws `DeposedError`. */
 export async function takeTokens(options: TokenOptions): Promise<TermTokens> {
-  const { zk, layout, lease, hasOldNode, isElected } = options
+  const { zk, layout, lease, isElected } = options
   const zxid = lease.fencingToken
   const take = async (): Promise<TermTokens> => {
-    const [isZxid, published, ...stats] = await Promise.all([
-      keepsZxids(zk, layout, hasOldNode),
+    const [published, ...stats] = await Promise.all([
       zk.exists(layout.leaderToken),
       zk.exists(lease.path),
       zk.exists(layout.election),
     ])
-    const fenced = (token: number | bigint): TransactionOp[] => {
+    const fenced = (token: number): TransactionOp[] => {
       const data = JSON.stringify({ zxid: String(zxid), token: String(token) })
       const op = published === null ? 'create' : 'setData'
       return isElected ? [lease.check, { op, path: layout.leaderToken, data }] : [lease.check]
     }
-    if (isZxid) {
-      if (isElected) await zk.multi(fenced(zxid))
-      return zxidTokens(lease)
-    }
+    // Earlier terms may have used zxids as tokens, and tokens must only rise.
     const floor = Math.max(Number(zxid) + 1, ...stats.map(stat => numberAt(stat?.mtime ?? 0)))
     const first = await reserveNumbers(zk, layout, { count: TOKENS_PER_RANGE, floor, alongWith: fenced })
     return new CountedTokens(options, first)
@@ -104,7 +79,6 @@ export async function takeTokens(options: TokenOptions): Promise<TermTokens> {
 
 class CountedTokens implements TermTokens {
   readonly first: bigint
-  readonly isCounted: boolean = true
   readonly #options: TokenOptions
   #highestZxid: bigint
   #token: number

@@ -64,7 +64,7 @@ export class Batches {
     worker.assignedAtMs = this.#nowMs
     const batch = this.#batchFor(entry, worker, priority, timeoutMs)
     batch.items.push(item)
-    if (!canInterleave(entry, worker)) return
+    if (!canInterleave(entry)) return
     let delivery = this.#deliveries.get(worker)
     if (delivery === undefined)
       this.#deliveries.set(worker, (delivery = { count: 0, last: batch, isInterleaved: false }))
@@ -125,7 +125,7 @@ export class Batches {
     if (last !== undefined && last.timeoutMs === timeoutMs) {
       const isNewest = last.index >= this.#current.fromIndex
       const isSame = last.priority === priority
-      if (isSame && (isNewest || canInterleave(entry, worker))) return last
+      if (isSame && (isNewest || canInterleave(entry))) return last
       if ((isSame || isNewest) && (last.items.length + 1) * entry.backlog.averageRunMs < SMALL_BATCH_MS)
         return last
     }
@@ -153,9 +153,8 @@ function itemOf(...item: Item): Item {
   return item
 }
 
-/** Each worker that reports starts also understands `Interleaving`. */
-function canInterleave({ backlog }: Entry, { reportsStarts }: WorkerLoad): boolean {
-  return reportsStarts && backlog.spec.queue !== undefined
+function canInterleave({ backlog }: Entry): boolean {
+  return backlog.spec.queue !== undefined
 }
 
 /**

@@ -104,8 +104,7 @@ export function recallStrictly(workers: Iterable<WorkerLoad>, ids: readonly stri
     const backlogIds = worker.linked ? ids.filter(id => worker.hasTasksOf(id)) : []
     if (backlogIds.length === 0) return []
     worker.isCongested = true
-    // Count the recall only if the worker will answer it. A worker without `reportsStarts` may not.
-    if (worker.reportsStarts) worker.openRecalls++
+    worker.openRecalls++
     return { type: 'recall', workerId: worker.workerId, backlogIds, isStrict: true }
   })
 }

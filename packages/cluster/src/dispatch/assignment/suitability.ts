@@ -18,7 +18,6 @@ export function stallOf(spec: BacklogSpec, workers: readonly WorkerLoad[]): stri
   const labelled = knowing.filter(worker => worker.hasLabels(needs))
   if (labelled.some(({ isPaused }) => isPaused))
     return `the workers with the task '${task}' are paused or blocked`
-  if (labelled.length > 0) return `the nodes with the task '${task}' are too old for queues`
   if (serving.some(worker => worker.withholds(spec) && worker.hasLabels(needs)))
     return `the nodes that could run '${task}' fail their health checks`
   if (knowing.length > 0) return `no node with the task '${task}' has the labels ${needs.join(', ')}`

@@ -7,18 +7,18 @@ import type { Assignment, LinkedWorker } from '../dispatch-events.ts'
 type AssignMessage = LeaderMessage & { readonly type: 'assign' }
 export type Description = Omit<LinkedWorker, 'isSelf' | 'held'>
 
-export function describeNode(workerId: string, node: WorkerIntroduction): Description {
-  const { incarnation, slots, tasks, withheldTasks, labels, reportsStarts, runsQueues, queues } = node
+export function describeNode(workerId: string, node: Omit<WorkerIntroduction, 'sentAt'>): Description {
+  const { incarnation, slots, tasks, withheldTasks, labels, queues } = node
   // Drop a version that would need escapes, because each recorded result contains it unescaped.
   const codeVersion = CODE_VERSION.exec(node.codeVersion ?? '')?.[0]
-  const abilities = { slots, tasks, withheldTasks, labels, reportsStarts, runsQueues, queues }
+  const abilities = { slots, tasks, withheldTasks, labels, queues }
   return { workerId, incarnation, codeVersion, ...abilities }
 }
 
 export function describePool(nodeId: string, pool: PoolIntroduction): Description {
   const { name, queue, hasHandlers, helpsWith, isPaused } = pool
   const worker = describeNode(poolIdOf(nodeId, name), pool)
-  return { ...worker, runsQueues: true, queues: [queue], hasHandlers, helpsWith, isPaused }
+  return { ...worker, queues: [queue], hasHandlers, helpsWith, isPaused }
 }
 
 /** Returns the message for the items from `start` to `end`. */

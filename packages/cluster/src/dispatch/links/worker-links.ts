@@ -1,5 +1,6 @@
 import {
   Backoff,
+  codeOf,
   formatEndpoint,
   type Endpoint,
   type Logger,
@@ -87,6 +88,8 @@ interface WorkerPeer {
   grace?: Timer
   /** Why the last attempt to connect failed. */
   failure?: string | undefined
+  /** The last attempt has failed because the worker's release is too old. */
+  isRefused?: boolean
 }
 
 /**
@@ -237,8 +240,8 @@ export class WorkerLinks {
     else if (message.type !== 'events') this.#handler.onMessage(workerId, message, lines)
   }
 
-  #noteClock(peer: WorkerPeer, sentAt: Moment | undefined): void {
-    peer.reading = sentAt ? { sentAt, heardAtMs: this.#options.platform.clock.nowMs() } : undefined
+  #noteClock(peer: WorkerPeer, sentAt: Moment): void {
+    peer.reading = { sentAt, heardAtMs: this.#options.platform.clock.nowMs() }
   }
 
   #onOpen(workerId: string, peer: WorkerPeer, introduction: WorkerIntroduction): void {
@@ -260,8 +263,12 @@ export class WorkerLinks {
   #onClose(workerId: string, peer: WorkerPeer, error: Error | undefined): void {
     if (!this.#isPresent(workerId, peer)) return
     const { platform, logger } = this.#options
-    logger.log('info', 'no link to a worker', { workerId, reason: error?.message })
+    const isRefused = codeOf(error?.cause) === 'OLD_RELEASE'
+    if (!isRefused) logger.log('info', 'no link to a worker', { workerId, reason: error?.message })
+    else if (peer.isRefused !== true)
+      logger.log('warn', 'a worker is refused', { workerId, reason: error!.message })
     peer.failure = error?.message
+    peer.isRefused = isRefused
     this.#unlink(workerId, peer)
     // Report the failure of a worker with a port only after the verdict. A new leader then reserves no task
     // for a dead worker.
@@ -328,9 +335,12 @@ export class WorkerLinks {
     return peer.state === 'unreachable' || this.#options.leases?.holders.isSilent(workerId) === true
   }
 
-  #reasonOf(workerId: string, { failure, endpoint, state, hasLinked, unlinkedAtMs }: WorkerPeer): string {
+  #reasonOf(
+    workerId: string,
+    { failure, isRefused, endpoint, state, hasLinked, unlinkedAtMs }: WorkerPeer,
+  ): string {
     if (state === 'open') return 'it has gone silent'
-    if (endpoint.port !== 0) return failure ?? 'it does not answer'
+    if (endpoint.port !== 0 || isRefused === true) return failure ?? 'it does not answer'
     const heardAtMs = this.#options.leases?.holders.heardAtMsOf(workerId) ?? -Infinity
     if (heardAtMs > unlinkedAtMs) return 'it has started to reconnect, and has renewed its lease'
     return hasLinked ? 'its connection has ended' : 'it has not connected to this leader'

@@ -1,5 +1,5 @@
 // These functions infer which tasks of a worker have begun. A worker may hold more tasks than it has slots.
-// It reports their starts late, and never if it dies or lacks `reportsStarts`.
+// It reports their starts late, and never if it dies.
 
 import type { Loss } from '../../base/tasks/retry-rules.ts'
 import { IN_SLOT } from '../attempt-table.ts'
@@ -26,14 +26,6 @@ export function lossesOf(
     if (!hasBegun) return [task, at < worker.slots ? 'lostInDoubt' : 'lostWaiting']
     return [task, isAlone ? 'lostAlone' : hasSuspect ? 'lostInDoubt' : 'lostAmongOthers']
   })
-}
-
-/** Returns the tasks that a worker without reports has probably begun since the last call. */
-export function guessStarts(worker: WorkerLoad): HeldTask[] {
-  let begun = 0
-  for (const { attempts } of worker.inFlight) begun += attempts.begun
-  if (!holdsQueued(worker) || begun >= worker.slots + worker.waitCount) return []
-  return inOrderOfStart(worker).slice(begun, worker.slots + worker.waitCount)
 }
 
 /** Whether the worker has tasks of a queue that are not known to have begun. */

@@ -22,7 +22,7 @@ export interface AbortedAttempt {
   readonly queue: string
   /** An earlier leader has aborted the attempt, so it has no `holder`. */
   readonly isInherited?: true
-  /** What that leader has recorded of the holder. Leaders up to 0.9.0 record nothing. */
+  /** What that leader has recorded of the holder. Data up to 0.9.0 lack it. */
   readonly kept?: { readonly nodeId: string; readonly tenure: Tenure } | undefined
   /** Absent if a worker may have the attempt from an earlier leader. */
   readonly holder?: {
@@ -79,9 +79,7 @@ export class Holdings {
   /** The workers that may have begun queued tasks since their last report. */
   get unreported(): string[] {
     const workers = [...this.#table.workers.values()]
-    return workers.flatMap(each =>
-      each.linked && each.reportsStarts && holdsQueued(each) ? each.workerId : [],
-    )
+    return workers.flatMap(each => (each.linked && holdsQueued(each) ? each.workerId : []))
   }
 
   holds(workerId: string, backlogId: string, index: number): boolean {

@@ -41,7 +41,7 @@ export class WorkerNode {
   readonly knownSinceMs: number
   /** The node was in the registry at the start of the term, and has not linked since. */
   isInherited = false
-  /** The registry entry of an inherited node. Nodes before 0.5.0 publish too little for a leader to wait. */
+  /** The registry entry of an inherited node. */
   payload: WorkerPayload | undefined
   /** Its port refuses connections, so the node is probably dead. */
   isSuspected = false

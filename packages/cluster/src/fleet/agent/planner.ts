@@ -3,7 +3,7 @@ import type { ZooKeeper } from '@conclave/client'
 import { messageOf, type Clock, type Logger } from '@conclave/core'
 import { SharedValue } from '@conclave/recipes'
 import type { HostPlan, PlannedReleases } from '@conclave/supervisor'
-import { decodePlan, NO_PLAN } from '../records/fleet-records.ts'
+import { decodePlan } from '../records/fleet-records.ts'
 import type { ClusterLayout } from '../../base/znodes/layout.ts'
 import { FleetView } from '../control/fleet-view.ts'
 import { releasesOf, restartIdAtStart } from '../control/releases.ts'
@@ -47,7 +47,6 @@ export class Planner {
   #resumed: SavedPlan | undefined
   /** Stays set after the predecessor has left, because the leader's plan leaves a released worker out for `RELEASE_MS`. */
   #hasMetPredecessor = false
-  #hasOldLeader = false
 
   constructor(options: PlannerOptions) {
     this.#options = options
@@ -152,7 +151,6 @@ export class Planner {
   }
 
   #onState(state: FleetState): void {
-    this.#warnOfOldLeader(state)
     // Between two sessions, the agent is not in the list.
     const self = state.agents.find(({ agentId }) => agentId === this.#options.agentId)
     if (self === undefined) return
@@ -189,18 +187,5 @@ export class Planner {
       isRestarting: isRestartRequested() || peers.some(({ rollout }) => rollout !== undefined),
       restartIdOf: own => restartIdAtStart({ host: hostname(), ...own }, restarts, others),
     }
-  }
-
-  #warnOfOldLeader({ plan, hasCandidates }: FleetState): void {
-    const isOld = hasCandidates && plan !== NO_PLAN && plan.programs === undefined
-    if (isOld && !this.#hasOldLeader && this.#options.program !== undefined)
-      this.#options.logger.log(
-        'warn',
-        'the leader is older than 0.7.0, so it neither shows nor autoscales named programs',
-        {
-          advice: 'upgrade the hub or the nodes',
-        },
-      )
-    this.#hasOldLeader = isOld
   }
 }

@@ -85,7 +85,6 @@ export class Restarts {
         this.#onOutcome = this.#options.recipes?.onRestart?.(
           request.apply ? { prunes: request.apply.prunes === true } : undefined,
         )
-        // Callers up to 0.7.0 neither commit nor say whether they restart all hosts.
         supervisor.order({
           type: 'restart',
           id,
@@ -93,6 +92,7 @@ export class Restarts {
           bakeMs,
           allowLongPolls,
           awaitsCommit: commits,
+          // A restart that nobody commits may not have covered all hosts.
           isCanary: isCanary || !commits,
         })
       }

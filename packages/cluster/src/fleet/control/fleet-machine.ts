@@ -29,7 +29,7 @@ export type FleetEffect =
   /** These nodes are surplus, and must get no more tasks. */
   | { readonly type: 'retire'; readonly nodeIds: ReadonlySet<string> }
 
-/** A released node that still runs after this time gets tasks again. An agent of 0.5.0 may ignore the plan, and keep it. */
+/** A released node that still runs after this time gets tasks again. Its agent may be frozen, or cut off from the servers. */
 export const RELEASE_MS = 30_000
 
 /**

@@ -1,7 +1,7 @@
 import { hubOf, type ZooKeeper } from '@conclave/client'
 import { baseName } from '@conclave/protocol'
 import { NodeCache, TreeCache } from '@conclave/recipes'
-import { completeAgent, decodeAgentRecord } from '../records/agent-record.ts'
+import { decodeAgentRecord, type RefusedAgent } from '../records/agent-record.ts'
 import { decodePlan, decodeSettings } from '../records/fleet-records.ts'
 import type { ClusterLayout, ClusterZnodes } from '../../base/znodes/layout.ts'
 import { decodeProgram, programPath } from '../records/program-records.ts'
@@ -70,21 +70,32 @@ export class FleetView {
   }
 }
 
+/** Throws `OLD_RELEASE` if `isConcerned` accepts an agent that is too old. */
 export async function readAgents(
   { zk, layout }: ClusterZnodes,
   signal?: AbortSignal,
+  isConcerned: (agent: RefusedAgent) => boolean = () => false,
 ): Promise<ListedAgent[]> {
   await using cache = new TreeCache(zk, layout.agents, { maxDepth: 1 })
   await cache.start({ signal })
+  refuseOldAgents(cache, isConcerned)
   return agentsIn(cache)
 }
 
-/** Leaves out the znodes of other programs. */
+/** Throws `OLD_RELEASE` for an agent that a command concerns, and that would not obey it. */
+export function refuseOldAgents(cache: TreeCache, isConcerned: (agent: RefusedAgent) => boolean): void {
+  for (const { data } of cache.current.values()) {
+    const record = decodeAgentRecord(data)
+    if (record !== undefined && 'refusal' in record && isConcerned(record)) throw record.refusal
+  }
+}
+
+/** Leaves out the znodes of other programs, and the agents that are too old. */
 export function agentsIn(cache: TreeCache): ListedAgent[] {
   return [...cache.current.values()].flatMap(({ path, data, stat }) => {
     const record = decodeAgentRecord(data)
-    return record === undefined
+    return record === undefined || 'refusal' in record
       ? []
-      : [{ ...completeAgent(record), agentId: baseName(path), since: stat.czxid }]
+      : [{ ...record, agentId: baseName(path), since: stat.czxid }]
   })
 }

@@ -37,7 +37,7 @@ export class ProgramPlanner {
     const { plan, target } = this.#unnamed
     if (plan === undefined) return undefined
     const planned = [...this.#programs].filter(([, program]) => program.plan !== undefined)
-    // Agents up to 0.6.0 follow a plan only if it lists every unnamed agent.
+    // A spared agent has a placeholder in `agents`, as in the plans of 0.10.0.
     const spared = this.#agents.filter(agent => isSpared(agent, target)).map(({ agentId }) => agentId)
     return {
       agents: Object.fromEntries([

@@ -1,6 +1,5 @@
 import { definedOf, formatEndpoint, UsageError } from '@conclave/core'
-import { CRASH_LOOP_FAILURES } from '@conclave/supervisor'
-import type { CopyInfo, ProgramHealth, RolloutInfo } from '../records/agent-record.ts'
+import type { ProgramHealth, RolloutInfo } from '../records/agent-record.ts'
 import type { FleetSettings, FleetTarget } from '../records/fleet-records.ts'
 import type { ProgramRecord } from '../records/program-records.ts'
 import { bakeOf, rolloutOf, runningReleases, type BakeInfo, type RunningRelease } from './releases.ts'
@@ -33,11 +32,11 @@ export interface ProgramInfo extends ProgramHealth {
   readonly rollout?: RolloutInfo | undefined
   /** Present during a restart with `bakeMs`. */
   readonly bake?: BakeInfo | undefined
-  /** Absent until a stable port has had a request, and under agents or hubs up to 0.8.0. */
+  /** Absent until a stable port has had a request. */
   readonly traffic?: ProgramTraffic | undefined
   /** Describes requests or tasks that mostly fail. It is no `problem`, because some programs fail on purpose. */
   readonly warning?: string | undefined
-  /** The URLs of up to 20 stable ports. Absent if there are none, and under agents or hubs up to 0.8.0. */
+  /** The URLs of up to 20 stable ports. Absent if there are none. */
   readonly addresses?: readonly string[] | undefined
   /** Like `problem`, but for up to 20 hosts instead of the first. Absent unless several hosts have a problem. */
   readonly allProblems?: string | undefined
@@ -90,13 +89,7 @@ export function programsOf(
   })
 }
 
-/** Agents up to 0.7.0 do not know that a program can be stopped. */
-export function ignoresStop({ rollsBack }: ListedAgent): boolean {
-  return rollsBack === undefined
-}
-
 function stoppedState(agents: readonly ListedAgent[]): Partial<ProgramInfo> {
-  const old = agents.find(ignoresStop)
   return {
     isStopped: true,
     desired: 0,
@@ -109,7 +102,7 @@ function stoppedState(agents: readonly ListedAgent[]): Partial<ProgramInfo> {
       memoryBytes: undefined,
       cpu: undefined,
     }),
-    problem: old && `it is stopped, but the agent on ${old.host} is older than 0.8.0, and keeps it running`,
+    problem: undefined,
   }
 }
 
@@ -173,7 +166,7 @@ function totalOf(
   min: number,
   drained: readonly string[],
 ): ProgramHealth & Problems {
-  const hosts = agents.map(({ host, health, copies }) => ({ ...(health ?? estimateHealth(copies)), host }))
+  const hosts = agents.map(({ host, health }) => ({ ...health, host }))
   const sum = (field: Exclude<keyof ProgramHealth, 'lastFailure' | 'problem' | 'unreachable'>): number =>
     hosts.reduce((total, each) => total + (each[field] ?? 0), 0)
   const failed = hosts.find(each => each.lastFailure !== undefined)
@@ -190,24 +183,5 @@ function totalOf(
     ...(lacksHost ? { problem: whyNoHost } : problemsOf(hosts)),
     ...(sum('waiting') > 0 && { waiting: sum('waiting') }),
     ...(unreachable !== undefined && { unreachable }),
-  }
-}
-
-/** Agents up to 0.6.0 report only the present state of their copies. */
-function estimateHealth(copies: readonly CopyInfo[]): ProgramHealth {
-  // During a restart, a place has two copies.
-  const wanted = copies.filter(
-    ({ place, state }, at) => state !== 'drained' && copies.findIndex(each => each.place === place) === at,
-  )
-  const failing = wanted.find(
-    ({ problem, restarts }) => problem !== undefined && restarts >= CRASH_LOOP_FAILURES,
-  )
-  return {
-    desired: wanted.length,
-    ready: wanted.filter(({ state, problem }) => state === 'up' && problem === undefined).length,
-    restarts: wanted.reduce((total, { restarts }) => total + restarts, 0),
-    failures: 0,
-    problem:
-      failing && `replica ${failing.place} fails after ${failing.restarts} restarts: ${failing.problem}`,
   }
 }

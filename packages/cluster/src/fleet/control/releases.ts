@@ -24,7 +24,7 @@ export interface RunningRelease extends ReleaseInfo {
   readonly hosts: readonly string[]
 }
 
-/** Groups the replicas that are up by their release, the most common first. Agents up to 0.7.0 report none. */
+/** Groups the replicas that are up by their release, the most common first. */
 export function runningReleases(agents: readonly ListedAgent[]): readonly RunningRelease[] {
   const groups = new Map<string, RunningRelease>()
   for (const agent of agents)

@@ -3,7 +3,7 @@ import type { CopyInfo } from '../records/agent-record.ts'
 /** @internal */
 export type ReplicaCondition = CopyInfo['state'] | 'unready' | 'trial'
 
-/** Returns the state that views show. Agents store `unready` and `trial` as `up`, because 0.7.0 drops unknown states. @internal */
+/** Returns the state that views show. Agents store `unready` and `trial` as `up`, because 0.10.0 drops unknown states. @internal */
 export function replicaConditionOf({
   state,
   problem,

@@ -91,6 +91,7 @@ class FleetRestart {
     this.#watch = watch
     this.#options = options
     this.#id = options.restartId
+    watch.refuseOldAgents(options)
     this.#chosen = chooseAgents(watch.agents, znodes.layout.cluster, options)
     this.#program = this.#chosen[0]!.program
     this.#signal = AbortSignal.any([this.#lost.signal, options.signal ?? this.#lost.signal])
@@ -152,16 +153,14 @@ class FleetRestart {
   /** Asks all agents what is on their disks. With `bakeMs`, it throws instead of a warning that the release may be mixed or final. */
   async #inspect({ last }: RestartRecord): Promise<void> {
     const { host, bakeMs } = this.#options
-    const inspected = (): readonly ListedAgent[] =>
-      this.#participants.filter(({ reports }) => reports !== undefined)
     await this.#write({ id: this.#id, inspects: true, program: this.#program ?? null })
     await this.#watch.until(
-      () => inspected().every(({ reports }) => reports!.inspection?.id === this.#id),
+      () => this.#participants.every(({ reports }) => reports.inspection?.id === this.#id),
       this.#signal,
     )
     this.#signal.throwIfAborted()
-    const hosts = inspected().flatMap(agent =>
-      agent.reports!.inspection ? { ...agent.reports!.inspection, host: agent.host } : [],
+    const hosts = this.#participants.flatMap(agent =>
+      agent.reports.inspection ? { ...agent.reports.inspection, host: agent.host } : [],
     )
     const { obstacles, behind } = checkDisks(hosts, last, host !== undefined)
     if (bakeMs !== undefined && obstacles.length > 0)
@@ -247,9 +246,9 @@ class FleetRestart {
 
   get #participants(): readonly ListedAgent[] {
     return this.#watch.agents.filter(
-      ({ agentId, program, host, canRestart }) =>
+      ({ agentId, program, host }) =>
         this.#chosen.some(agent => agent.agentId === agentId) ||
-        ((this.#options.host ?? host) === host && program === this.#program && canRestart),
+        ((this.#options.host ?? host) === host && program === this.#program),
     )
   }
 

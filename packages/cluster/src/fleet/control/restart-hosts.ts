@@ -4,10 +4,9 @@ import { UsageError } from '@conclave/core'
 import type { RestartRecord } from '../records/restart-record.ts'
 import { demandUnnamed, namesOf } from './programs.ts'
 import { absentHosts } from './releases.ts'
-import { restartFailed } from './restart-request.ts'
 import type { ListedAgent } from './shares.ts'
 
-/** Throws if there is no agent to restart, or one of them cannot restart. */
+/** Throws if there is no agent to restart. */
 export function chooseAgents(
   all: readonly ListedAgent[],
   cluster: string,
@@ -29,11 +28,6 @@ export function chooseAgents(
   if (agents.length === 0)
     throw new UsageError(
       `cluster '${cluster}' has no agent${where}: only the replicas of 'conclave up' can be restarted`,
-    )
-  const unable = agents.find(({ canRestart }) => !canRestart)
-  if (unable !== undefined)
-    throw restartFailed(
-      `the agent on ${unable.host} is older than 0.5.0, and cannot restart its replicas: upgrade it, or name another host`,
     )
   return agents
 }
@@ -59,21 +53,10 @@ export function absenceWarnings(record: RestartRecord, agents: readonly ListedAg
   ]
 }
 
-/** Names the agents that cannot roll back, try a leader, or judge a bake. */
+/** Names the agents that cannot roll back. */
 export function limitsOf(agents: readonly ListedAgent[], bakes: boolean): readonly string[] {
   const needsRollback = bakes || agents.some(agent => agent.rollsBack)
-  return agents.flatMap(({ host, rollsBack, copies, reports }) => {
-    const warnings: string[] = []
-    if (rollsBack !== true && needsRollback)
-      warnings.push(
-        `the agent on ${host} cannot roll back: it ${rollsBack === false ? 'lacks --rollback' : 'is older than 0.8.0'}`,
-      )
-    if (rollsBack === undefined && copies.some(({ leads }) => leads !== undefined))
-      warnings.push(
-        `the new version gets no trial as leader, because the agent on ${host} is older than 0.8.0`,
-      )
-    if (bakes && reports === undefined)
-      warnings.push(`the agent on ${host} is older than 0.9.0, so its requests and tasks are not judged`)
-    return warnings
-  })
+  return agents.flatMap(({ host, rollsBack }) =>
+    needsRollback && !rollsBack ? `the agent on ${host} cannot roll back: it lacks --rollback` : [],
+  )
 }

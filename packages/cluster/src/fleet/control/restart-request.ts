@@ -28,7 +28,6 @@ export interface AgentRestartOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-/** Agents up to 0.8.0 ignore it. */
 export interface InspectionRequest {
   readonly id: string
   readonly inspects: true
@@ -40,14 +39,12 @@ export interface RestartRequest extends Pick<InspectionRequest, 'id' | 'program'
   readonly agentId: string
   readonly trialMs: number
   readonly bakeMs?: number | undefined
-  /** Agents up to 0.9.0 ignore this, because they have no rule for waiting. */
   readonly allowLongPolls?: boolean | undefined
   /** Set once all hosts have passed, in milliseconds since the Unix epoch. */
   readonly bakeEndsAtMs?: number | undefined
-  /** The caller will commit the restart. Absent up to 0.7.0. */
+  /** The caller will commit the restart. 0.10.0 agents read this. */
   readonly commits: boolean
   readonly isCanary: boolean
-  /** Agents up to 0.8.0 ignore this, and warn of each edit that needs a new agent. */
   readonly apply?: ApplyOrder | undefined
 }
 

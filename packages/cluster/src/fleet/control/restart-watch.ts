@@ -5,7 +5,7 @@ import type { RestartAnswer } from '@conclave/supervisor'
 import { decodeAgentRecord } from '../records/agent-record.ts'
 import type { ClusterZnodes } from '../../base/znodes/layout.ts'
 import { untilWoken } from '../../base/znodes/until-answered.ts'
-import { agentsIn } from './fleet-view.ts'
+import { agentsIn, refuseOldAgents } from './fleet-view.ts'
 import { describeRunning } from './releases.ts'
 import { decodeAnswer } from './restart-request.ts'
 import type { ListedAgent } from './shares.ts'
@@ -25,12 +25,25 @@ export class RestartWatch {
     for (const name of ['added', 'changed', 'removed'] as const)
       this.#cache.on(name, () => this.#changed.resolve())
     this.#cache.on('changed', ({ path, data }) => {
-      if (decodeAgentRecord(data)?.rollout?.restartId === id) this.#begun.add(baseName(path))
+      const record = decodeAgentRecord(data)
+      if (record !== undefined && 'rollout' in record && record.rollout?.restartId === id)
+        this.#begun.add(baseName(path))
     })
   }
 
   get agents(): readonly ListedAgent[] {
     return agentsIn(this.#cache)
+  }
+
+  /** Throws `OLD_RELEASE` if the restart concerns an agent that is too old. */
+  refuseOldAgents({
+    name,
+    host,
+  }: {
+    readonly name?: string | undefined
+    readonly host?: string | undefined
+  }): void {
+    refuseOldAgents(this.#cache, agent => agent.program === name && (host ?? agent.host) === agent.host)
   }
 
   start(signal: AbortSignal | undefined): Promise<void> {

@@ -1,12 +1,12 @@
 // Copies of a service need not be nodes, so their cluster may have no leader. Where a plan is missing, each agent derives its share
 // from the same znodes with the same rule as a leader. The shares therefore agree. Only a leader's plan stops a copy that is a node.
 
-import type { AgentDetails, CopyInfo, StoredAgent } from '../records/agent-record.ts'
+import type { CopyInfo, StoredAgent } from '../records/agent-record.ts'
 import type { FleetPlan, FleetSettings } from '../records/fleet-records.ts'
 import type { RestartRecord } from '../records/restart-record.ts'
 import { spread, type FleetAgent } from './spread.ts'
 
-export interface ListedAgent extends Omit<StoredAgent, keyof AgentDetails>, AgentDetails {
+export interface ListedAgent extends StoredAgent {
   readonly agentId: string
   /** The zxid of its registration. */
   readonly since?: bigint | undefined

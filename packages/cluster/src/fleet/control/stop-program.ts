@@ -8,7 +8,7 @@ import { encodeRecord } from '../../base/znodes/record-format.ts'
 import { programOfRestartRecord, restartRecordPath } from '../records/restart-record.ts'
 import { untilAnswered } from '../../base/znodes/until-answered.ts'
 import { readAgents } from './fleet-view.ts'
-import { ignoresStop, namesOf } from './programs.ts'
+import { namesOf } from './programs.ts'
 import { readRestartRecord } from './restart-request.ts'
 
 /** Stops a named program on all hosts, or lets it run again. It does not wait for the agents. Throws `UsageError`. */
@@ -19,13 +19,8 @@ export async function storeStop(
 ): Promise<void> {
   const { zk, layout, logger } = znodes
   checkProgramName(String(name))
-  const all = await readAgents(znodes)
+  const all = await readAgents(znodes, undefined, ({ program }) => isStopped && program === name)
   const agents = all.filter(({ program }) => program === name)
-  const old = agents.find(ignoresStop)
-  if (isStopped && old !== undefined)
-    throw new UsageError(
-      `the agent on ${old.host} is older than 0.8.0, and would keep ${name} running; upgrade it`,
-    )
   const isKnown = agents.length > 0 || (await zk.exists(programPath(layout, name))) !== null
   if (!isKnown && !(await readRestartRecord(znodes, name)).isStopped)
     throw new UsageError(

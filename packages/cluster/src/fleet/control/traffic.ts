@@ -59,14 +59,14 @@ export function trafficOf(agents: readonly ListedAgent[]): ProgramTraffic | unde
   }
 }
 
-/** Agents up to 0.9.0 count only responses. */
+/** A host without requests sends no tally of them. */
 function requestsOf({ requests, tallies }: HostTraffic): RequestTally {
   return requests ?? { ...(tallies[REQUESTS] ?? NO_OUTCOMES), shed: 0, unanswered: 0 }
 }
 
 /** Describes requests or tasks that mostly fail, on all hosts together or on one. */
 export function trafficWarningOf(agents: readonly ListedAgent[]): string | undefined {
-  const hosts = agents.flatMap(({ host, reports: { traffic } = {} }) =>
+  const hosts = agents.flatMap(({ host, reports: { traffic } }) =>
     traffic ? { host, ...traffic, tallies: { ...traffic.tallies, [REQUESTS]: requestsOf(traffic) } } : [],
   )
   const overall = describeFailures(sumTallies(hosts.map(({ tallies }) => tallies)))

@@ -1,4 +1,13 @@
-import { isCount, isRecord, parseJson, type Endpoint } from '@conclave/core'
+import {
+  CONCLAVE_VERSION,
+  isCount,
+  isRecord,
+  oldReleaseError,
+  parseJson,
+  refusalOfRelease,
+  type ConclaveError,
+  type Endpoint,
+} from '@conclave/core'
 import type { CopyInfo, FurtherNode, ProgramHealth, ReleaseInfo, RolloutInfo } from '@conclave/supervisor'
 import { isProgramName } from './program-records.ts'
 import { decodeReports, type AgentReports } from './agent-reports.ts'
@@ -20,64 +29,45 @@ export interface AgentRecord {
   readonly capacity: number
   /** The names of the agent's replicas that are up. */
   readonly nodes: readonly string[]
-  /** Absent up to 0.4.0. */
-  readonly copies?: readonly CopyInfo[] | undefined
+  readonly copies: readonly CopyInfo[]
   /** Whether the replicas do more than run the cluster's tasks, so that a drain stops them. */
-  readonly runsService?: boolean | undefined
-  /** Whether the agent rolls a failed restart back. Absent up to 0.7.0. */
-  readonly rollsBack?: boolean | undefined
+  readonly runsService: boolean
+  /** Whether the agent rolls a failed restart back. */
+  readonly rollsBack: boolean
   /** Present while a restart or a rollback runs on this host. */
   readonly rollout?: RolloutInfo | undefined
   /** The agent has seen that an operator has stopped its program. */
   readonly isStopped?: boolean | undefined
-  /** While its program is stopped: how many replicas it would run without a target. Absent up to 0.8.0. */
+  /** While its program is stopped: how many replicas it would run without a target. */
   readonly ownReplicas?: number | undefined
-  /** The resident memory of each replica in bytes, by its `pid`. Absent up to 0.8.0, on Windows, and before the first sample. */
+  /** The resident memory of each replica in bytes, by its `pid`. Absent on Windows, and before the first sample. */
   readonly memoryByPid?: Readonly<Record<string, number>> | undefined
 }
 
 /** The record with the part that a status leaves out. */
 export interface StoredAgent extends AgentRecord {
-  /** Absent up to 0.5.0. */
-  readonly furtherNodes?: readonly FurtherNode[] | undefined
-  /** Absent up to 0.6.0. */
-  readonly health?: ProgramHealth | undefined
+  readonly furtherNodes: readonly FurtherNode[]
+  readonly health: ProgramHealth
   /** The program has worked, and no copy has ever joined the cluster. */
   readonly onlyServes?: boolean | undefined
-  /** Absent up to 0.8.0. */
-  readonly reports?: AgentReports | undefined
-  /** The stable port. Absent up to 0.8.0. */
+  readonly reports: AgentReports
+  /** The stable port. */
   readonly listen?: Endpoint | undefined
 }
 
-/** The fields that `completeAgent` gives to an agent of any release. */
-export interface AgentDetails {
-  readonly copies: readonly CopyInfo[]
-  readonly furtherNodes: readonly FurtherNode[]
-  readonly runsService: boolean
-  /** Whether the agent answers a request to restart its copies. */
-  readonly canRestart: boolean
+/** An agent whose release is too old to take part. */
+export interface RefusedAgent extends Pick<AgentRecord, 'program' | 'host'> {
+  readonly refusal: ConclaveError
 }
 
-/** Agents up to 0.4.0 list only their nodes, in the order of their places. */
-export function completeAgent<Stored extends StoredAgent>(stored: Stored): Stored & AgentDetails {
-  const { nodes, copies, furtherNodes = [], runsService = false } = stored
-  return {
-    ...stored,
-    copies: copies ?? nodes.map((name, place) => ({ name, place, state: 'up', isNode: true, restarts: 0 })),
-    furtherNodes,
-    runsService,
-    canRestart: copies !== undefined,
-  }
-}
-
-/** Nests the record of a named agent. Releases up to 0.6.0 then ignore it, and do not count its copies toward their target. */
-export function encodeAgentRecord({ program, ...agent }: StoredAgent, restart: object | undefined): string {
+/** The record of a named agent is nested, because 0.10.0 reads it that way. */
+export function encodeAgentRecord({ program, ...fields }: StoredAgent, restart: object | undefined): string {
+  const agent = { ...fields, release: CONCLAVE_VERSION }
   return JSON.stringify(program === undefined ? { ...agent, restart } : { program, agent, restart })
 }
 
 /** Returns `undefined` if another program has written the znode. */
-export function decodeAgentRecord(data: Uint8Array | null): StoredAgent | undefined {
+export function decodeAgentRecord(data: Uint8Array | null): StoredAgent | RefusedAgent | undefined {
   const value = parseJson(data)
   if (!isRecord(value)) return undefined
   const { program, agent } = value
@@ -86,9 +76,9 @@ export function decodeAgentRecord(data: Uint8Array | null): StoredAgent | undefi
   return record && { ...record, program }
 }
 
-function agentOf(value: Readonly<Record<string, unknown>>): StoredAgent | undefined {
+function agentOf(value: Readonly<Record<string, unknown>>): StoredAgent | RefusedAgent | undefined {
   const { host, pid, capacity, nodes, copies, furtherNodes, runsService, health, onlyServes } = value
-  const { rollsBack, rollout, isStopped, ownReplicas, reports, listen, memoryByPid } = value
+  const { rollsBack, rollout, isStopped, ownReplicas, reports, listen, memoryByPid, release } = value
   const isAgent =
     typeof host === 'string' &&
     isCount(pid) &&
@@ -96,21 +86,29 @@ function agentOf(value: Readonly<Record<string, unknown>>): StoredAgent | undefi
     Array.isArray(nodes) &&
     nodes.every(isText)
   if (!isAgent) return undefined
-  const details = Array.isArray(copies) && {
+  const who = `the agent on ${host}`
+  const refusal =
+    reports === undefined ? oldReleaseError(who, '0.8.0 or older') : refusalOfRelease(who, release)
+  if (refusal !== undefined) return { host, refusal }
+  if (!Array.isArray(copies) || !isHealth(health)) return undefined
+  return {
+    host,
+    pid,
+    capacity,
+    nodes,
     copies: copies.filter(isCopy),
     runsService: runsService === true,
-    ...(isHealth(health) && { health }),
-    ...(typeof rollsBack === 'boolean' && { rollsBack }),
+    health,
+    rollsBack: rollsBack === true,
     ...(isRollout(rollout) && { rollout }),
     ...(isStopped === true && { isStopped }),
     ...(isCount(ownReplicas) && { ownReplicas }),
     ...(onlyServes === true && { onlyServes }),
-    ...(reports !== undefined && { reports: decodeReports(reports) }),
+    reports: decodeReports(reports),
     ...(isCounts(memoryByPid) && { memoryByPid }),
     ...(isListen(listen) && { listen }),
-    ...(Array.isArray(furtherNodes) && { furtherNodes: furtherNodes.filter(isFurtherNode) }),
+    furtherNodes: Array.isArray(furtherNodes) ? furtherNodes.filter(isFurtherNode) : [],
   }
-  return { host, pid, capacity, nodes, ...details }
 }
 
 function isCopy(value: unknown): value is CopyInfo {

@@ -21,9 +21,9 @@ export interface FleetPlan {
   readonly agents: Readonly<Record<string, number>>
   /** The drained nodes and hosts that have no work left. */
   readonly empty: readonly string[]
-  /** The named programs that the plan covers. Absent up to 0.6.0. */
+  /** The named programs that the plan covers. Absent in a plan that 0.6.0 or an earlier release has stored. */
   readonly programs?: readonly string[] | undefined
-  /** The agents that autoscaling leaves alone. Their entries in `agents` are placeholders. Absent up to 0.6.0. */
+  /** The agents that autoscaling leaves alone. Their entries in `agents` are placeholders. */
   readonly spared?: readonly string[] | undefined
 }
 

@@ -1,5 +1,5 @@
 // The committed restarts of one program, and whether it is stopped, in a child of `fleet`. Agents never write it. Hubs of all
-// releases let agents read there, and releases up to 0.7.0 ignore it.
+// releases let agents read there.
 
 import { isRecord } from '@conclave/core'
 import type { FullRestart } from '@conclave/supervisor'

@@ -34,7 +34,7 @@ export async function callThroughHub(
           isResumable: true,
         })
     } catch (error) {
-      if (codeOf(error) !== 'CALL_LOST' && codeOf(error) !== 'HUB_VERSION') throw error
+      if (codeOf(error) !== 'CALL_LOST') throw error
     }
   }
   throw new CallLostError(

@@ -6,6 +6,7 @@ import { AGENT_LINK_VARIABLE, agentVariable, deferred, orAborted, reportToAgent 
 import { limited } from '@conclave/recipes'
 import type { ResolvedConnection } from '../../connect/options.ts'
 import { ownHostProcess } from '../../base/death/local-witness.ts'
+import { refuseOldHub } from './ask-hub-health.ts'
 import { HubRequests } from './hub-requests.ts'
 import { HubValues } from './hub-values.ts'
 import { Seat } from './seat.ts'
@@ -51,7 +52,10 @@ export class HubConnection {
           ? hub.requests.outageMs
           : Math.max(1, Math.ceil(establishTimeoutMs - (platform.clock.nowMs() - startMs)))
       const limits = { signal, timeoutMs: leftMs === Infinity ? undefined : leftMs }
-      await limited(platform.clock, 'connecting to the hub', limits, limit => orAborted(taken.promise, limit))
+      await limited(platform.clock, 'connecting to the hub', limits, async limit => {
+        await orAborted(taken.promise, limit)
+        await refuseOldHub(hub.dialer, limit)
+      })
       return hub
     } catch (error) {
       await hub.close()

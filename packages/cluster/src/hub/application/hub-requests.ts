@@ -155,7 +155,7 @@ export class HubRequests {
             if (deadline === undefined) onLate()
             continue
           }
-          if (isResuming && isUnknownToHub(error)) {
+          if (isResuming && codeOf(error) === 'ANSWER_LOST') {
             exchange.abort()
             isResuming = false
             checkRepeat()
@@ -211,15 +211,6 @@ async function* attempt(
     if (kind === 'want') sendInput().catch(abort)
     else yield value
   }
-}
-
-/**
- * Whether the hub has no answer for a resumed request. A hub of 0.5.0 keeps none, and refuses `resume`.
- */
-function isUnknownToHub(error: unknown): boolean {
-  return error instanceof ExchangeCut
-    ? codeOf(error.cause) === 'HUB_VERSION'
-    : codeOf(error) === 'ANSWER_LOST'
 }
 
 function unreachable(message: string, outcome: Outcome): ConclaveError {

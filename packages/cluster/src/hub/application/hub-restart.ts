@@ -42,10 +42,9 @@ export async function restartThroughHub(
   // JSON would turn NaN and Infinity into null.
   timesOf({ bakeMs: options.bakeMs })
   const id = uuid(zk.platform.random)
-  let hubCommits = false
-  const onItem = (news: RestartNews | string): void => {
-    if (typeof news === 'string') return onHost?.(news)
-    hubCommits = true
+  let hasBegun = false
+  const onItem = (news: RestartNews): void => {
+    hasBegun = true
     if ('bake' in news) return onBake?.(news.bake)
     return 'host' in news ? onHost?.(news.host) : onWarning?.(news.warning)
   }
@@ -55,7 +54,7 @@ export async function restartThroughHub(
     else if (name === undefined) await requests.ask('restart', [options, id], request)
     else await requests.ask('program.restart', [name, options, id], request)
   } catch (error) {
-    if (!hubCommits || signal?.aborted === true || codeOf(error) !== 'HUB_UNREACHABLE') throw error
+    if (!hasBegun || signal?.aborted === true || codeOf(error) !== 'HUB_UNREACHABLE') throw error
     await lookUp({ zk, layout }, { id, name, signal }, error)
     if (options.bakeMs !== undefined)
       onWarning?.('the release is committed, but the results of its bake were lost with the hub')

@@ -20,7 +20,6 @@ const PREPARE_RETRY_DELAY_MS = 1_000
 /** The route of an application whose hub writes the znodes for it, and passes its link on to the leader. */
 export class HubRoute implements QueueRoute {
   readonly hasInbox = false
-  readonly mayLackQueues = false
   readonly outageMs: number
   /** A silent link is never replaced. A tunnel has heartbeats of its own, and may be slow. */
   readonly silenceMs = Infinity
@@ -75,8 +74,7 @@ export class HubRoute implements QueueRoute {
     ]
     return {
       get address() {
-        const queueFormat = seat.seated?.queueFormat ?? 2
-        return seat.isTaken ? { nodeId: 'hub', endpoint: dialer.endpoint, queueFormat } : undefined
+        return seat.isTaken ? { nodeId: 'hub', endpoint: dialer.endpoint } : undefined
       },
       start: () => Promise.resolve({ connect: () => dialer.open('link') }),
       close: () => Promise.resolve(ends.forEach(end => end())),

@@ -3,7 +3,6 @@ import {
   checkSchedule,
   checkScheduleName,
   Schedules,
-  selectionOf,
   type ListSchedulesOptions,
   type ScheduleDefinition,
   type ScheduleInfo,
@@ -31,10 +30,7 @@ export class HubSchedules extends Schedules {
   }
 
   override async list(options: ListSchedulesOptions = {}): Promise<readonly ScheduleInfo[]> {
-    const checked = checkedListOptions(options)
-    const select = selectionOf(checked)
-    // Select here too, because a hub of 0.5.0 ignores the options.
-    return select(await this.#requests.ask('schedules.list', [checked]), ({ name }) => name)
+    return this.#requests.ask('schedules.list', [checkedListOptions(options)])
   }
 
   override async runNow(name: string): Promise<ScheduleRun> {

@@ -10,7 +10,6 @@ import {
 } from '../../storage/values/single-copies.ts'
 import { ClusterLayout } from '../../base/znodes/layout.ts'
 import { storeStop } from '../../fleet/control/stop-program.ts'
-import { fieldsInText } from '../../base/znodes/old-damage.ts'
 import { HubRequests, ONCE } from './hub-requests.ts'
 
 /** Returns the damaged records and objects of a cluster. @internal */
@@ -22,11 +21,10 @@ export async function findDamage(
 ): Promise<Finding[]> {
   if (hubOf(zk) === undefined)
     return (await import('../../operations/repair/find-damage.ts')).findDamage(zk, cluster, signal, options)
-  const found = await new HubRequests(zk, cluster).ask('findDamage', [options?.maxReads], {
+  return new HubRequests(zk, cluster).ask('findDamage', [options?.maxReads], {
     signal,
     onItem: options?.onUnchecked,
   })
-  return found.map(withField)
 }
 
 /** Sets the damaged records of a cluster aside, and returns them. @internal */
@@ -43,17 +41,11 @@ export async function repairCluster(
       signal,
       options,
     )
-  const found = await new HubRequests(zk, cluster).ask('repair', [options?.maxReads], {
+  return new HubRequests(zk, cluster).ask('repair', [options?.maxReads], {
     ...ONCE,
     signal,
     onItem: options?.onUnchecked,
   })
-  return found.map(withField)
-}
-
-/** Derives `isUnreadable` from the text of a finding, because a hub of 0.5.0 sends only the text. */
-function withField(finding: Finding): Finding {
-  return fieldsInText(finding).isUnreadable === true ? { ...finding, isUnreadable: true } : finding
 }
 
 /** Counts the large values that only one host has. @internal */

@@ -44,7 +44,9 @@ interface SeatEvents {
 
 /** Whether the hub has answered, and will give the same answer again. */
 export function isRefusal(error: unknown): error is Error {
-  return ['AUTH_FAILED', 'HUB_VERSION', 'NO_CLUSTER', 'FORBIDDEN', 'HUB_BUSY'].includes(codeOf(error) ?? '')
+  return ['AUTH_FAILED', 'HUB_VERSION', 'OLD_RELEASE', 'NO_CLUSTER', 'FORBIDDEN', 'HUB_BUSY'].includes(
+    codeOf(error) ?? '',
+  )
 }
 
 /** An application's side of its seat. It connects again until it is closed. */

@@ -6,8 +6,6 @@ export function budgetRefusal(outcome?: Outcome): OverloadedError {
   return Object.assign(new OverloadedError('for its memory, the hub has', outcome), { isOverBudget: true })
 }
 
-/** A 0.6.0 hub sends no `isOverBudget`, so only its message tells it from a full node. */
 export function isBudgetRefusal(error: unknown): error is OverloadedError {
-  if (!(error instanceof OverloadedError)) return false
-  return 'isOverBudget' in error || error.message.startsWith('for its memory, the hub has')
+  return error instanceof OverloadedError && 'isOverBudget' in error
 }

@@ -118,7 +118,7 @@ const SELECTION = {
   filter: FILTER,
 }
 const AUDIT = { total: count, by: text, auditAs: text }
-const DEAD_LETTERS = record({ queue: text }, { id, before: number })
+const DEAD_LETTERS = record({ queue: text, id })
 
 /**
  * Only the requests that change something have a shape. The leader itself refuses a malformed request that
@@ -161,7 +161,6 @@ export const isProducerMessage: Shape = byField('type', {
   watch: record({ ids: listOf(id) }),
   unwatch: record({ ids: listOf(id) }),
   request: record({ number, request: record({ type: text }) }),
-  follow: record({ queues: either(among(null), texts) }),
 } satisfies Record<ProducerMessage['type'], Shape>)
 
 /** Returns the check for the items of a frame with these kinds. No item passes beside a malformed kind that none of them names. */

@@ -32,7 +32,7 @@ export interface Envelope {
   /** See `currentActor`. */
   readonly by: string
   readonly args: unknown[]
-  /** Random. With it, the request outlasts its tunnel, and `resume` gets its answer. Hubs of 0.5.0 ignore it. */
+  /** Random. With it, the request outlasts its tunnel, and `resume` gets its answer. */
   readonly id?: string | undefined
 }
 
@@ -78,7 +78,7 @@ export interface Procedures {
   'schedules.list'(options?: ListSchedulesOptions): readonly ScheduleInfo[]
   'schedules.set'(name: string, definition: ScheduleDefinition, localZone: string): void
   'schedules.change'(command: (typeof SCHEDULE_COMMANDS)[number], name: string): unknown
-  /** Needs no seat, no cluster name, no server and no disk, so a sick hub still answers. Hubs up to 0.9.0 lack it. */
+  /** Needs no seat, no cluster name, no server and no disk, so a sick hub still answers. `refuseOldHub` relies on its presence. */
   health(): { readonly cluster: string; readonly nodeId: string; readonly hubs: ClusterStatus['hubs'] }
   status(): ClusterStatus
   /** Yields the name and the value of each event of a `ClusterObserver`, and first the status. */
@@ -89,15 +89,15 @@ export interface Procedures {
   drain(name: string, options: object): void
   undrain(name: string): void
   declareDead(nodeId: string): void
-  /** Yields `RestartNews` if it gets an ID. Without one, and in a hub up to 0.7.0, it yields the name of each host. */
+  /** Yields `RestartNews`. */
   restart(
     options: Pick<ClusterRestartOptions, 'host' | 'trialMs' | 'bakeMs' | 'allowLongPolls' | 'apply'>,
-    restartId?: string,
+    restartId: string,
   ): void
-  /** A hub up to 0.6.0 would ignore a name in `scale` or `restart`, and act on the wrong copies. */
+  /** `scale` and `restart` for a named program. */
   'program.scale'(name: string, target: FleetTarget | null): void
   'program.restart'(name: string, ...options: Parameters<Procedures['restart']>): void
-  /** A restart with `bakeMs`, which a hub up to 0.8.0 would ignore. `null`: the unnamed program. */
+  /** A restart with `bakeMs`. `null`: the unnamed program. */
   'program.bake'(name: string | null, ...options: Parameters<Procedures['restart']>): void
   'program.setStopped'(name: string, isStopped: boolean): void
   rotateSecret(options: object): void

@@ -18,8 +18,8 @@ export interface Seated {
   readonly timeoutMs: number
   /** Changes when the cluster has lost its data, or is restored. */
   readonly epoch: string
-  /** The newest format version of the queues whose adds and settings the hub passes on. Absent in 0.5.0. */
-  readonly queueFormat?: number | undefined
+  /** The newest format version of the queues whose adds and settings the hub passes on. 0.10.0 reads it. */
+  readonly queueFormat: number
 }
 
 export type SeatAnswer =

@@ -3,7 +3,6 @@ import { LinkError } from '../../base/link/link.ts'
 import type { Greeting, WorkerMessage } from '../../base/link/messages.ts'
 import { limitOf } from '../../queues/client/list-tasks.ts'
 import {
-  guard,
   isCommand,
   unguard,
   type ProducerMessage,
@@ -81,7 +80,7 @@ export class LinkGuard {
       )
         throw new LinkError('a malformed token')
       const hidesKeys = request.type === 'stats' && !hasScope(grant, 'read')
-      return { ...message, request: guard(this.#signed(hidesKeys ? { ...request, hidesKeys } : request)) }
+      return { ...message, request: this.#signed(hidesKeys ? { ...request, hidesKeys } : request) }
     }
     if (message.type !== 'frame' || message.watch !== undefined) refuse(queueRefusal(grant, 'watch'))
     if (message.type !== 'frame') return message

@@ -6,7 +6,7 @@ const BESIDE_MALFORMED = 'the hub has refused another part of the same batch'
 
 /**
  * Returns the answer to a frame with a malformed item. No item of that frame is applied, and each add gets
- * the status `full`. Producers send such adds again, but from 0.6.0 on they give up the malformed adds.
+ * the status `full`. Producers send such adds again, but give up the malformed adds.
  */
 export function notesOnMalformed(frame: Frame, lines: readonly string[]): ItemStatus[] | undefined {
   const isWellFormed = itemCheckFor(frame)

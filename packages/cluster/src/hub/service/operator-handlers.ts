@@ -9,6 +9,7 @@ import { repairCluster } from '../../operations/repair/repair-cluster.ts'
 import { findSingleCopies } from '../../storage/values/single-copies.ts'
 import { STORE_COMMANDS } from '../protocol/procedures.ts'
 import { sendAll, type HandlersOf } from './requests.ts'
+import { oldReleaseError } from '@conclave/core'
 import type { Spool } from './spool.ts'
 import { oneOf } from './work-handlers.ts'
 import type { ClusterRestartOptions } from '../../fleet/control/restart-fleet.ts'
@@ -98,12 +99,11 @@ export function operatorHandlers({
   }
 }
 
-/** Clients up to 0.7.0 send no ID, and take each item for the name of a host. */
 function restartOptionsOf(
-  { signal, tell }: { readonly signal: AbortSignal; readonly tell: (item: RestartNews | string) => void },
+  { signal, tell }: { readonly signal: AbortSignal; readonly tell: (item: RestartNews) => void },
   restartId: unknown,
 ): ClusterRestartOptions {
-  if (typeof restartId !== 'string') return { signal, onHost: tell }
+  if (typeof restartId !== 'string') throw oldReleaseError('the application', '0.7.0 or older')
   return {
     signal,
     restartId,

@@ -4,7 +4,7 @@ import type { Registration } from '@conclave/discovery'
 import type { ResolvedConnection } from '../../connect/options.ts'
 import { Link, LinkError } from '../../base/link/link.ts'
 import { credentialsOf, shareSession, type SharedSession } from '../../base/members/member-process.ts'
-import { NEWEST_QUEUE_FORMAT } from '../../queues/model/stored-lines.ts'
+import { QUEUE_FORMAT } from '../../queues/model/stored-lines.ts'
 import type { ClusterLayout } from '../../base/znodes/layout.ts'
 import type { SeatAnswer, SeatRequest } from '../protocol/seat-messages.ts'
 
@@ -129,7 +129,7 @@ export class Seats {
       session: shareSession(zk.session),
       timeoutMs: zk.session.negotiatedTimeoutMs,
       epoch: this.#epoch,
-      queueFormat: NEWEST_QUEUE_FORMAT,
+      queueFormat: QUEUE_FORMAT,
     }
     link.send({ type: 'seated', ...seated } satisfies SeatAnswer)
     if (this.#trouble !== undefined)

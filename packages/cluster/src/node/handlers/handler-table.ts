@@ -73,7 +73,7 @@ export class HandlerTable implements HostedHandlers {
     return new Map([...this.#handlers].map(([name, { given, run }]) => [name, given ?? run]))
   }
 
-  /** The leader assigns only tasks that have a handler. A leader of 0.4.0 takes all text before a `#` for a module. */
+  /** The leader assigns only tasks that have a handler. */
   nameIn(wanted: WantedTask): string {
     return (
       handlerNameOf(this.#names, wanted) ??

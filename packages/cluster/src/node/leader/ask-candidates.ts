@@ -8,18 +8,14 @@ export async function askCandidates(
   { candidates, client }: { readonly candidates: Candidates; readonly client: ValueClient },
   place: StoreLocation,
   probe: Probe,
-  own: Failures,
 ): Promise<ReadonlyMap<string, Failures>> {
   const waiting = new Set((await candidates.read()).slice(1).map(({ node }) => node?.nodeId))
   const nodes = (await client.nodes()).filter(node => !node.isDrained && waiting.has(node.place.nodeId))
   const answers = new Map<string, Failures>()
-  // The leader's own failures count for the operations that a node has not tried.
-  const { read: _, ...untried } = own
   await Promise.all(
     nodes.map(async node => {
       const reply = await client.findStore(node.place, place, probe)
-      if (reply?.type === 'probed')
-        answers.set(node.place.nodeId, reply.hasOnlyRead ? untried : reply.failures)
+      if (reply?.type === 'probed') answers.set(node.place.nodeId, reply.failures)
     }),
   )
   return answers

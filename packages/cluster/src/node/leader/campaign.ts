@@ -301,14 +301,8 @@ export class Campaign {
   }
 
   #takeTokens(lease: Office, isElected: boolean): Promise<TermTokens> {
-    const { zk, candidates, options } = this.#parts
-    return takeTokens({
-      zk,
-      layout: options.layout,
-      lease,
-      isElected,
-      hasOldNode: () => candidates.hasOldNode(),
-    })
+    const { zk, options } = this.#parts
+    return takeTokens({ zk, layout: options.layout, lease, isElected })
   }
 
   /** A term fails if the servers have lost their data. The next term needs the znodes of an empty cluster. */

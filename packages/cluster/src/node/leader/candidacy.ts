@@ -1,12 +1,11 @@
-import { Backoff, messageOf, sleep, type Network } from '@conclave/core'
+import { Backoff, CONCLAVE_VERSION, messageOf, sleep, type Network } from '@conclave/core'
 import { LeaderElection, type Lease } from '@conclave/recipes'
 import type { DeathWatch } from '../../base/death/death-watch.ts'
 import { untilUnlinked } from '../../base/link/probe.ts'
 import type { Candidates, ListedCandidate } from '../../base/members/candidates.ts'
 import type { MemberProcess } from '../../base/members/member-process.ts'
-import type { CandidateData } from '../../base/members/candidate-data.ts'
-import { UNENCRYPTED_NODE } from '../../base/members/unencrypted-nodes.ts'
-import { CONCLAVE_VERSION } from '../../base/members/version.ts'
+import { CAPABILITIES, type CandidateData } from '../../base/members/candidate-data.ts'
+import { refusalOfNode } from '../../base/members/refuse-old-nodes.ts'
 import type { ClusterNetworkOptions } from '../../base/secret/cluster-network.ts'
 import { standIn, type OfficeWork } from '../../base/znodes/office.ts'
 
@@ -27,7 +26,7 @@ export interface CandidacyOptions extends ClusterNetworkOptions {
   readonly candidates: Candidates
   readonly deathWatch: DeathWatch
   /** The data that this node publishes to the other candidates. */
-  readonly self: Omit<CandidateData, 'version' | 'entries' | 'allowsStandIn' | 'runsQueues' | 'countsTokens'>
+  readonly self: Omit<CandidateData, 'version'>
   /** A candidate that is silent for this long is suspected. Default: silence means nothing. */
   readonly maxSilenceMs?: number | undefined
   /** Does the work of the leader while this node stands in. */
@@ -36,7 +35,7 @@ export interface CandidacyOptions extends ClusterNetworkOptions {
 
 /**
  * A node's part in the election. While the node waits, it keeps a link to the nearest living candidate before it. It expels
- * candidates whose death is proven. If all candidates before it are only suspected, it stands in for the leader.
+ * candidates whose death is proven, or whose release is too old. If all candidates before it are only suspected, it stands in for the leader.
  */
 export class Candidacy {
   readonly #options: CandidacyOptions
@@ -65,10 +64,7 @@ export class Candidacy {
       data: JSON.stringify({
         ...self,
         version: CONCLAVE_VERSION,
-        entries: 0,
-        allowsStandIn: true,
-        runsQueues: true,
-        countsTokens: true,
+        ...CAPABILITIES,
       } satisfies CandidateData),
       onPredecessor: path => this.#follow(path),
     })
@@ -107,7 +103,13 @@ export class Candidacy {
     const { platform, candidates } = this.#options
     const predecessor = await candidates.at(path)
     if (predecessor?.node === undefined) return
-    if (predecessor.node.isUnencrypted) return this.#passUnencrypted(path, predecessor.node.nodeId)
+    const refusal = refusalOfNode(predecessor.node)
+    if (refusal !== undefined) {
+      this.#options.logger.log('warn', `node ${predecessor.node.nodeId} may not lead`, {
+        reason: refusal.message,
+      })
+      return void (await this.#election().expel(path))
+    }
     const backoff = new Backoff(platform.random, RELINK_BACKOFF)
     const wereSilent = new Set(this.#watch?.silent)
     const watch: Watch = (this.#watch = {
@@ -119,24 +121,10 @@ export class Candidacy {
     })
     while (!signal.aborted) {
       const first = await this.#firstIfAllSuspected(predecessor, watch)
-      if (first?.node?.allowsStandIn === true && this.#mayStandIn && !signal.aborted)
+      if (first !== undefined && this.#mayStandIn && !signal.aborted)
         this.#standingIn ??= this.#standIn(first.path)
       await sleep(platform.clock, backoff.nextDelayMs(), signal)
     }
-  }
-
-  /**
-   * A leader without encrypted links would stop all work, so its successor expels it. But the cluster belongs to such nodes
-   * until a later release has led it: only later releases write to the znode of the election.
-   */
-  async #passUnencrypted(path: string, nodeId: string): Promise<void> {
-    const { zk, layout, logger } = this.#options
-    const isUpgraded = ((await zk.exists(layout.election))?.version ?? 0) > 0
-    const message = isUpgraded
-      ? `node ${nodeId} may not lead`
-      : `this node waits until node ${nodeId} has left`
-    logger.log('warn', message, { reason: UNENCRYPTED_NODE })
-    if (isUpgraded) await this.#election().expel(path)
   }
 
   /** Walks from the predecessor to the front of the line. Stays with a candidate for as long as it lives. */

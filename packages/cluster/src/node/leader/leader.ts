@@ -86,8 +86,6 @@ export class Leader {
       { ...options, logger, onFailure },
       event => dispatcher.step(event),
       (jobId, parentId) => queues.adoptJob(jobId, parentId),
-      // Each node that knows the counter also keeps the roster.
-      { hasRoster: options.tokens.isCounted },
     )
     const queues: QueueLeader = new QueueLeader({
       ...options,
@@ -259,7 +257,6 @@ export class Leader {
       ),
       jobDemand: jobDemandOf(this.#work()),
       sickWorkers: [...new Set(sickWorkers.map(nodeIdOf))],
-      downgradeObstacles: this.queues?.machine.wayBack.obstacles,
       backlog: this.queues?.machine.backlog,
       stored: this.queues && storeContentsOf(this.queues.ledger),
     }

@@ -122,10 +122,7 @@ export class Pool {
       helpsWith: handlers && [CALLS_QUEUE],
       isPaused: this.description.state !== 'working',
       codeVersion: handlers === undefined ? this.#code!.codeVersion : this.#spec.codeVersion,
-      held: this.assignments.onLeader(
-        { send, close: () => {}, answersPings: link.answersPings },
-        fencingToken,
-      ),
+      held: this.assignments.onLeader({ send, close: () => {} }, fencingToken),
     }
   }
 

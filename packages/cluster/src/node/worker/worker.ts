@@ -310,30 +310,22 @@ export class Worker {
   }
 
   /** A leader has introduced itself on this link. Throws `LinkError` to refuse it. */
-  onLeader(link: WorkerLink, { knowsPools, lease: offer, ...leader }: LeaderHello): WorkerIntroduction {
+  onLeader(link: WorkerLink, { lease: offer, ...leader }: LeaderHello): WorkerIntroduction {
     if (leader.fencingToken < this.#assignments.leaderToken) void this.#checkDeposed(leader.fencingToken)
     const held = this.#assignments.onLeader(link, leader.fencingToken)
     this.#logger.log('info', 'linked to the leader', leader)
     const { slots, labels, session, health, queueSlots, lease } = this.#options
     lease?.onLeader(link, leader.fencingToken, offer)
     this.pools.onUnlinked()
-    if (!knowsPools && queueSlots !== undefined)
-      this.#logger.log(
-        'warn',
-        'the leader is too old to give tasks to handlers or to chosen queues; upgrade it',
-        leader,
-      )
     const tasks = this.#assignments.isLeaving ? [] : this.tasks
     return {
       incarnation: this.incarnation,
       hostProcess: this.hostProcess,
       credentials: session(),
-      reportsStarts: true,
       sentAt: momentOf(this.#options.platform.clock),
       holdsLease: lease && offer && true,
-      runsQueues: knowsPools || queueSlots === undefined,
       queues: queueSlots && [CALLS_QUEUE],
-      pools: knowsPools ? this.pools.onLeader(link, leader.fencingToken) : undefined,
+      pools: this.pools.onLeader(link, leader.fencingToken),
       slots,
       ...(health?.problem === undefined ? { tasks } : { tasks: [], withheldTasks: tasks }),
       labels,

@@ -28,7 +28,6 @@ import { BackupWriter } from './backup-writer.ts'
 import { backupIncomplete, gapsOf } from './gaps.ts'
 import { saveValues } from './large-values.ts'
 import { recordBackup } from './last-backup.ts'
-import { readOldIds } from './old-ids.ts'
 import { readStoppedPrograms } from '../../fleet/control/stop-program.ts'
 import { readTargets } from './program-targets.ts'
 import { saveJobs } from './save-jobs.ts'
@@ -107,13 +106,8 @@ export async function backUp(source: StoreSource, file: string, options: BackupO
   const local = folder === undefined ? undefined : new ValueFiles(zk.platform.disk, folder)
   const { missingHosts, ...values } = await saveValues({ ...source, local, signal }, writer, saved, objects)
   const damage = [...saved.damage, ...(await findLosses(copier, signal))]
-  const [{ next }, { acl }, lockToken, oldIds] = await copier.ask(() =>
-    Promise.all([
-      readCounter(zk, layout),
-      zk.getAcl(layout.root),
-      fencingTokenOf(zk, '/', cut.zxid),
-      readOldIds(zk, layout),
-    ]),
+  const [{ next }, { acl }, lockToken] = await copier.ask(() =>
+    Promise.all([readCounter(zk, layout), zk.getAcl(layout.root), fencingTokenOf(zk, '/', cut.zxid)]),
   )
   await assertUndisturbed()
   const gaps = gapsOf({ damage, ...values })
@@ -131,9 +125,8 @@ export async function backUp(source: StoreSource, file: string, options: BackupO
   const info = await writer.finish({
     cluster: layout.cluster,
     takenAtMs: cut.atMs,
-    // The tokens so far may have been zxids. See `keepsZxids`.
+    // Data of 0.3.0 have zxids as tokens, and tokens must only rise.
     nextNumber: Math.max(next, Number(cut.zxid) + 1),
-    ...oldIds,
     hubAccess,
     programs,
     ...(stoppedPrograms.length > 0 && { stoppedPrograms }),

@@ -29,7 +29,6 @@ import {
   type StoredMoment,
 } from './backup-records.ts'
 import { gapsOf } from './gaps.ts'
-import { oldIdsIn } from './old-ids.ts'
 import { SavedCluster } from './saved-cluster.ts'
 import { isShortLeasePath, isTreeZnode, type TreeZnode } from './trees/tree-znode.ts'
 
@@ -75,7 +74,7 @@ export class BackupReader implements BackupFile, AsyncDisposable {
       const reader = new BackupReader(name, file)
       const stored = await reader.#scan(signal)
       const gaps = stored.gaps ?? (await reader.#findGaps(stored, signal))
-      reader.#moment = { lostObjects: 0, ...stored, ...oldIdsIn(stored), gaps }
+      reader.#moment = { lostObjects: 0, ...stored, gaps }
       return reader
     } catch (error) {
       await file?.close()

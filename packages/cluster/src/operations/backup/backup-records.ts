@@ -51,17 +51,12 @@ export interface Moment {
   readonly takenAtMs: number
   /** Above all ids and fencing tokens until then. */
   readonly nextNumber: number
-  /** The version of the znode `producers`. */
-  readonly producers: number
-  /** Whether nodes ran that take their ids from that version. See `old-ids.ts`. */
-  readonly hasOldNodes: boolean
   /** The highest fencing token of the locks and elections outside of clusters until then, in decimal. */
   readonly lockToken?: string | undefined
   /** The data of `HUB_ACCESS_PATH`, so that the URLs of a hub survive the loss of its disk. */
   readonly hubAccess?: string | undefined
-  /** The targets of the named programs. Releases up to 0.6.0 ignore them. */
+  /** The targets of the named programs. */
   readonly programs?: Readonly<Record<string, ProgramRecord>> | undefined
-  /** Releases up to 0.8.0 ignore this field. */
   readonly stoppedPrograms?: readonly string[] | undefined
   /** The result of `leaveMark`. It and the next two fields are present if the file has the znodes of a hub's applications. */
   readonly mark?: string | undefined
@@ -76,7 +71,7 @@ export interface Moment {
   readonly gaps: Gaps
 }
 
-type LaterField = 'producers' | 'hasOldNodes' | 'lostObjects' | 'gaps'
+type LaterField = 'lostObjects' | 'gaps'
 
 /** A backup of 0.4.0 may lack these fields. `BackupReader` derives them. */
 export type StoredMoment = Omit<Moment, LaterField> & Partial<Pick<Moment, LaterField>>
@@ -86,7 +81,7 @@ export type RecordHead =
   | { readonly type: 'drop'; readonly path: string }
   /** A part of a large value. `value` names the chunks since the last one with `isFirst`. */
   | { readonly type: 'chunk'; readonly isFirst: boolean; readonly znode?: undefined }
-  /** A znode of a hub's applications. Releases up to 0.5.0 refuse unknown types, but skip a chunk that no `value` follows. */
+  /** A znode of a hub's applications. It is stored as a chunk that no `value` follows. */
   | { readonly type: 'chunk'; readonly isFirst: true; readonly znode: TreeZnode }
   | { readonly type: 'value'; readonly name: string }
   /** A page in the cluster's store. */

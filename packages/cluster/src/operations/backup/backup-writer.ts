@@ -116,7 +116,9 @@ export class BackupWriter implements BackupFile, AsyncDisposable {
 
   /** Resolves when the file is durable under its name. */
   async finish(moment: Moment): Promise<BackupInfo> {
-    this.#appendHead({ type: 'end', format: BACKUP_FORMAT, ...moment }, DIGEST_BYTES)
+    // Without these fields, a restore by 0.10.0 would first raise the version of `producers` with many writes.
+    const unused = { producers: 0, hasOldNodes: false }
+    this.#appendHead({ type: 'end', format: BACKUP_FORMAT, ...moment, ...unused }, DIGEST_BYTES)
     this.#pending.push(this.#hash.digest())
     await this.publish()
     return backupInfoOf(moment, this, this.#position)

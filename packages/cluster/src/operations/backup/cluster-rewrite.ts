@@ -9,7 +9,6 @@ import type { ClusterLayout } from '../../base/znodes/layout.ts'
 import { listPaths } from '../../base/znodes/requests.ts'
 import { decodeLastRestore, encodeLastRestore } from '../../base/znodes/restoring.ts'
 import { untilAnswered } from '../../base/znodes/until-answered.ts'
-import { prepareProducers } from './old-ids.ts'
 
 const DELETES_PER_WRITE = 250
 /** The data of a restore's mark, until the restore knows that it may replace what the cluster has. */
@@ -20,8 +19,6 @@ const UNDECIDED = 'undecided'
  * No leader works, and no process adds anything, while the mark is there. A later restore takes the right over.
  */
 export class ClusterRewrite {
-  /** The version that the znode `producers` had at `begin`, and will have at `end`. */
-  producers = 0
   readonly #zk: ZooKeeper
   readonly #layout: ClusterLayout
   readonly #signal: AbortSignal | undefined
@@ -60,7 +57,6 @@ export class ClusterRewrite {
     // An empty address tells producers to register again. Without their folder they cannot, and the inbox takes no frame.
     if ((await this.#ask(() => zk.exists(queues.keeper))) !== null)
       await this.write([{ op: 'setData', path: queues.keeper, data: null }])
-    this.producers = (await this.#ask(() => zk.exists(queues.producers)))?.version ?? 0
     await this.remove([queues.producers])
     if (String(mark.data) === UNDECIDED) {
       await refuse?.().catch(async (error: unknown) => {
@@ -74,7 +70,7 @@ export class ClusterRewrite {
 
   /** Applies a transaction once. See `applyOnce`. */
   async write(ops: readonly TransactionOp[]): Promise<void> {
-    // A restore of release 0.4.0 changes only the version.
+    // Each restore changes the version of the root.
     const fences: TransactionOp[] = [
       this.fence,
       { op: 'check', path: this.#layout.root, expectedVersion: this.#version },
@@ -117,10 +113,7 @@ export class ClusterRewrite {
       const { restoreId, isRestoring } = decodeLastRestore(now.data, root)
       if (restoreId !== this.#restoreId) throw this.takenOver()
       if (!isRestoring) return
-      const ops: TransactionOp[] =
-        hasQueues === null
-          ? []
-          : await prepareProducers({ zk, layout: this.#layout }, this.producers, this.fence)
+      const ops: TransactionOp[] = hasQueues === null ? [] : [{ op: 'create', path: queues.producers }]
       await zk
         .multi([
           { op: 'setData', path: root, data, expectedVersion: this.#version },

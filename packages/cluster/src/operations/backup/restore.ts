@@ -15,7 +15,6 @@ import { BackupReader } from './backup-reader.ts'
 import type { BackupInfo, Moment } from './backup-records.ts'
 import { ClusterRewrite } from './cluster-rewrite.ts'
 import { restoreValues } from './large-values.ts'
-import { producersAfter, raiseTickets } from './old-ids.ts'
 import { writeStop } from '../../fleet/control/stop-program.ts'
 import { restoreTargets } from './program-targets.ts'
 import { RestoredObjects, storeForRestore } from './restore-objects.ts'
@@ -113,11 +112,6 @@ export async function restore(
   await objects?.adopt(rewrite)
   if (objects !== undefined && backup.values.size > 0) await ask(() => zk.ensurePath(layout.storedValues))
   await restoreZnodes(backup, rewrite, { root: layout.root, existing })
-  rewrite.producers = producersAfter(backup.moment, rewrite.producers)
-  if (backup.info.hasQueues && backup.moment.hasOldNodes) {
-    const lease = { check: rewrite.fence, signal: signal ?? new AbortController().signal }
-    await raiseTickets({ zk, layout, platform: zk.platform, lease }, floor)
-  }
   if (options.paused === true && backup.info.hasQueues) {
     await rewrite.remove([layout.queues.pauseAll])
     await rewrite.write([{ op: 'create', path: layout.queues.pauseAll }])

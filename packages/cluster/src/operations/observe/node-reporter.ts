@@ -2,7 +2,7 @@ import { cpus, hostname } from 'node:os'
 import type { Clock, Timer } from '@conclave/core'
 import { hasFailed, type AttemptResult } from '../../base/tasks/outcome.ts'
 import { MAX_RECENT_TASKS, type NodeReport, type RoleReport } from '../../base/members/node-report.ts'
-import { CONCLAVE_VERSION } from '../../base/members/version.ts'
+import { CONCLAVE_VERSION } from '@conclave/core'
 
 /** The time between two reports. */
 const REPORT_MS = 1_000

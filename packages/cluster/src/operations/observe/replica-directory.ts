@@ -33,7 +33,7 @@ export class ReplicaDirectory {
   constructor({ agents, workers }: Pick<ClusterStatus, 'agents' | 'workers'>) {
     this.replicas = agents
       .filter(({ program, runsService }) => program !== undefined || runsService === true)
-      .flatMap(({ program = null, host, copies = [], memoryByPid }) =>
+      .flatMap(({ program = null, host, copies, memoryByPid }) =>
         copies.map(copy => ({
           name: replicaName(program, copy.place, host),
           shortName: replicaName(program, copy.place),
@@ -53,7 +53,7 @@ export class ReplicaDirectory {
       for (const alias of [name, ...instances]) aliases.set(alias, replica)
       for (const each of [pid, childPids].flat()) aliases.set(`${replica.host}:${each}`, replica)
     }
-    // A worker links its ID to its process. That finds a replica's further nodes, and child processes under agents up to 0.8.0.
+    // A worker links its ID to its process. That finds a replica's further nodes.
     for (const { nodeId, host, pid } of workers) {
       const replica = aliases.get(nodeId) ?? aliases.get(`${host}:${pid}`)
       if (replica !== undefined) aliases.set(nodeId, replica).set(`${host}:${pid}`, replica)

@@ -4,7 +4,7 @@ import { baseName } from '@conclave/protocol'
 import { isInOffice, successorAmong, TreeCache, type CachedZnode } from '@conclave/recipes'
 import type { ClusterSource } from '../../base/members/cluster-nodes.ts'
 import { decodePublishedToken } from '../../base/znodes/term-tokens.ts'
-import { completeAgent, decodeAgentRecord, type AgentRecord } from '../../fleet/records/agent-record.ts'
+import { decodeAgentRecord, type AgentRecord } from '../../fleet/records/agent-record.ts'
 import {
   decodePlan,
   decodeSettings,
@@ -20,7 +20,7 @@ import { decodeJobRecord, isAboutJob, isActive, type JobRecord } from '../../job
 import { failedJobDamage, fleetDamage, jobDamage, scheduleDamage } from '../repair/damaged-records.ts'
 import { CHANGED, decodeDamage, totalsOf, type Damage } from '../../base/znodes/damage.ts'
 import { WORKERS_SERVICE, type ClusterLayout } from '../../base/znodes/layout.ts'
-import { isUnencryptedWorker, UNENCRYPTED_NODE } from '../../base/members/unencrypted-nodes.ts'
+import { refusalOfNode } from '../../base/members/refuse-old-nodes.ts'
 import type { HubsHealth } from '../../base/members/hub-health.ts'
 import { unreachableIn, type WorkerAbsence } from '../../base/members/unreachable-workers.ts'
 import { candidateOf } from '../../base/members/candidate-data.ts'
@@ -36,7 +36,7 @@ export interface WorkerInfo extends WorkerPayload {
   readonly port: number
   /** Why the leader cannot connect to this worker. Absent if it can. */
   readonly unreachable?: string | undefined
-  /** Since when the node is unreachable, and when its last task moves to another node. Leaders before 0.6.0 do not report this. */
+  /** Since when the node is unreachable, and when its last task moves to another node. */
   readonly absence?: WorkerAbsence | undefined
 }
 
@@ -62,7 +62,7 @@ export interface ClusterStatus {
   readonly successor?: string | undefined
   readonly workers: readonly WorkerInfo[]
   readonly agents: readonly AgentInfo[]
-  /** Absent if no program has an agent or a target. Hubs up to 0.6.0 do not report programs. */
+  /** Absent if no program has an agent or a target. */
   readonly programs?: readonly ProgramInfo[] | undefined
   /** The node to which each partition is assigned. The index is the number of the partition. */
   readonly partitions: readonly string[]
@@ -72,9 +72,9 @@ export interface ClusterStatus {
   readonly drained: readonly { readonly name: string; readonly isEmpty: boolean }[]
   /** The oldest first. */
   readonly jobs: readonly JobInfo[]
-  /** The health of the hubs. A client that connects directly to the servers gets it only through an observer. Hubs of 0.5.0 do not report it. */
+  /** The health of the hubs. A client that connects directly to the servers gets it only through an observer. */
   readonly hubs?: HubsHealth | undefined
-  /** One sentence for each record of a newer version, and for a leader that is too old. Absent if there are none. */
+  /** One sentence for each record of a newer version, and for each node or agent that is too old. Absent if there are none. */
   readonly versionProblems?: readonly string[] | undefined
   /** The damaged records that the leader or this call has found. Absent if there are none. */
   readonly damage?: readonly Damage[] | undefined
@@ -130,9 +130,10 @@ export function statusOf(
     versionProblems.push(problem)
     return []
   }
-  const first = candidateOf(candidates[0]?.data ?? null)
-  if (first?.isUnencrypted === true) {
-    refuse(`node ${first.nodeId} keeps other nodes from leading: ${UNENCRYPTED_NODE}`)
+  for (const { data } of candidates) {
+    const node = candidateOf(data)
+    const refusal = node && refusalOfNode(node)
+    if (refusal !== undefined) refuse(refusal.message)
   }
   const leader = leaderOf(candidates[0], cache.get(layout.election), cache.get(layout.leaderToken))
   const { target, drained } = settingsOf(cache.get(layout.fleet), refuse)
@@ -148,10 +149,11 @@ export function statusOf(
   const agents = childrenOf(layout.agents).flatMap(znode => {
     const record = decodeAgentRecord(znode.data)
     if (record === undefined) return leaveOut('an agent', znode)
+    if ('refusal' in record) return refuse(record.refusal.message)
     return [{ ...record, agentId: baseName(znode.path) }]
   })
   const programs = programsOf(
-    agents.map(completeAgent),
+    agents,
     { target, drained },
     decodePrograms(targets, error => refuse(messageOf(error))),
     name => {
@@ -172,7 +174,7 @@ export function statusOf(
       name,
       isEmpty: isEmpty(name, {
         plan,
-        agents: agents.map(completeAgent),
+        agents,
         hasCandidates: candidates.length > 0,
       }),
     })),
@@ -266,10 +268,7 @@ function workerOf(znode: CachedZnode): WorkerInfo | undefined {
 function decodeWorker({ path, data }: CachedZnode): WorkerInfo | undefined {
   const instance = decodeInstance(data, baseName(path))
   if (instance === undefined) return undefined
-  const { id, address, port } = instance
-  const payload = isUnencryptedWorker(instance.payload)
-    ? { ...instance.payload, labels: [], host: address, unreachable: UNENCRYPTED_NODE }
-    : instance.payload
+  const { id, address, port, payload } = instance
   if (!isWorkerPayload(payload)) return undefined
   const { presence: _forLeaders, ...shown }: WorkerPayload & { presence?: unknown } = payload
   return { ...shown, nodeId: id, address, port: port ?? 0 }

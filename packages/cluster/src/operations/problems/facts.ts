@@ -55,7 +55,6 @@ export interface ProblemFacts extends Partial<Omit<ClusterStatus, 'jobs'>> {
   readonly store?: StoreHealth | undefined
   readonly singleCopies?: readonly SingleCopies[] | undefined
   readonly mixedCode?: readonly MixedCode[] | undefined
-  readonly downgradeObstacles?: NodeReport['downgradeObstacles']
   readonly backlog?: NodeReport['backlog']
   readonly deadlocks?: LockGraph['cycles'] | undefined
 }

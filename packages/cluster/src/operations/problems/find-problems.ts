@@ -16,7 +16,7 @@ import {
 } from './program-rules.ts'
 import { outage, serverDown } from './server-rules.ts'
 import { serviceLeaderless, serviceUnreachable, shardsOwnerless, tokensFell } from './service-rules.ts'
-import { downgradeBlocked, mixedCode, version } from './version-rules.ts'
+import { mixedCode, version } from './version-rules.ts'
 import { WORK_RULES, deadlock } from './work-rules.ts'
 
 /** The most urgent first. */
@@ -38,7 +38,6 @@ const RULES: readonly ProblemRule[] = [
   damaged,
   mixedCode,
   version,
-  downgradeBlocked,
   queuesUnserved,
   ...WORK_RULES,
   singleCopies,

@@ -32,7 +32,6 @@ export type ProblemKind =
   | 'workersDrained'
   | 'mixedCode'
   | 'version'
-  | 'downgradeBlocked'
   | 'queuesUnserved'
   | 'backlogFull'
   | 'queueFull'

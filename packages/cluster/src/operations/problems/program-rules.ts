@@ -40,7 +40,7 @@ export const programUnready: ProblemRule = facts => {
       advisory(name, `${desired - ready} of ${count(desired, 'replica')} not ready`, advice),
     )
   const reported = programs.flatMap(each => withNamedProblem(each).problem ?? [])
-  const affected = agents.filter(({ copies = [] }) => copies.some(({ problem }) => problem !== undefined))
+  const affected = agents.filter(({ copies }) => copies.some(({ problem }) => problem !== undefined))
   const unready = new ReplicaDirectory({ agents: affected, workers: [] }).replicas.flatMap(
     ({ name, program, copy: { state, problem } }) =>
       state === 'up' && problem !== undefined && !reported.some(text => text.includes(`${name} `))
@@ -57,7 +57,7 @@ export const programUnready: ProblemRule = facts => {
 /** Drained replicas do not count as desired, so such a program has no shortfall. */
 export const programDrained: ProblemRule = facts => {
   const { agents = [], drained = [] } = facts
-  const isDrained = ({ host, copies = [] }: (typeof agents)[number]): boolean =>
+  const isDrained = ({ host, copies }: (typeof agents)[number]): boolean =>
     drained.some(each => each.name === host) || copies.some(({ state }) => state === 'drained')
   const cases = quietProgramsOf(facts)
     .filter(({ name, desired, isStopped }) => {

@@ -1,6 +1,6 @@
 import { ADVISORY, groupOf, type Case, type ProblemRule } from './problem.ts'
 import type { MixedCode } from '../observe/mixed-code.ts'
-import { nameOrCount, sentence } from './words.ts'
+import { nameOrCount } from './words.ts'
 
 function advisory(message: string, advice: string): Case {
   return { scope: 'cluster', name: null, ...ADVISORY, message, advice }
@@ -24,16 +24,4 @@ export const version: ProblemRule = ({ versionProblems = [] }) =>
     versionProblems,
     each => advisory(each, 'Upgrade the processes that run the older version.'),
     detail => ({ title: 'The cluster contains another version of Conclave', detail }),
-  )
-
-export const downgradeBlocked: ProblemRule = ({ downgradeObstacles = [] }) =>
-  groupOf(
-    'downgradeBlocked',
-    downgradeObstacles,
-    each =>
-      advisory(
-        `a leader of 0.3.0 would serve no queue: ${each}`,
-        'Remove that obstacle, or upgrade the 0.3.0 nodes.',
-      ),
-    first => ({ title: 'A leader of 0.3.0 would serve no queue', detail: sentence(first) }),
   )

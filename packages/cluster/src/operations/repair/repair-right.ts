@@ -29,7 +29,7 @@ export async function takeRepairRight(zk: ZooKeeper, layout: ClusterLayout): Pro
       if (!(error instanceof MultiError)) throw error
       throw error.index < guards.length ? overtaken() : error
     })
-  // A restore of release 0.4.0 changes only the version.
+  // Each restore changes the version of the root.
   const unrestored: TransactionOp = { op: 'check', path: root, expectedVersion: stat.version }
   await send([unrestored, ...oustOps(layout, children)], [{ op: 'create', path: mark, mode: 'ephemeral' }])
   const created = await zk.exists(mark)

@@ -15,7 +15,7 @@ import type {
   Target,
 } from '../model/control.ts'
 import { BATCH_BYTES } from '../model/limits.ts'
-import type { SweepRequest, Swept } from '../model/messages.ts'
+import type { DeadLetterRequest, Swept } from '../model/messages.ts'
 import { Phase } from '../ready/ready-tasks.ts'
 import type { Shelving } from '../rules/cold/shelving.ts'
 import { releaseJobs } from '../rules/journals/child-jobs.ts'
@@ -198,8 +198,8 @@ function discardShelf(state: QueueState, shelving: Shelving, shelf: Shelf): void
 }
 
 /** Retries or discards one dead letter. */
-export function applyToDeadLetter(state: QueueState, id: TaskId, request: SweepRequest): Swept {
-  const { type, queue, by } = request
+export function applyToDeadLetter(state: QueueState, request: DeadLetterRequest): Swept {
+  const { type, queue, id, by } = request
   const row = state.ledger.find(id)
   if (state.tasks.details[row]?.state !== 'dead' || state.tasks.kinds[row]!.queue.name !== queue)
     return { count: 0 }

@@ -1,7 +1,6 @@
 // This folder serves operators. `answerControl` routes their changes to `changing.ts` for one task, and to
 // `bulk-actions.ts` for many. `Inspection` reports statistics and single tasks, and `search/` finds tasks.
 
-import { UsageError } from '@conclave/core'
 import type { ControlRequest } from '../model/control.ts'
 import type { Shelving } from '../rules/cold/shelving.ts'
 import { applyToTargets, discardShelves, removeQueue } from './bulk-actions.ts'
@@ -11,11 +10,7 @@ import { audit } from '../rules/tasks/actions.ts'
 import { endHolds } from '../rules/tasks/postponing.ts'
 import type { QueueState } from '../state/queue-state.ts'
 
-/** Throws `UsageError` if the result needs format version 2 while that version is forbidden. */
 export function answerControl(state: QueueState, shelving: Shelving, request: ControlRequest): unknown {
-  const reason = state.format.whyNotFormat2
-  const refusal = reason && refusalInFormat1(request)
-  if (refusal !== undefined) throw new UsageError(`${refusal} ${reason}`)
   switch (request.type) {
     case 'resolve': {
       const found = resolveAddress(state, request.address, { atMs: state.ports.now() })
@@ -38,13 +33,4 @@ export function answerControl(state: QueueState, shelving: Shelving, request: Co
     case 'removeQueue':
       return removeQueue(state, shelving, request)
   }
-}
-
-function refusalInFormat1(request: ControlRequest): string | undefined {
-  if (request.type === 'endHolds') return 'waits cannot be ended'
-  if (request.type === 'removeQueue') return 'a queue cannot be removed'
-  if (request.type === 'apply' && request.action === 'remove') return 'tasks cannot be removed'
-  if (request.type === 'change' || (request.type === 'apply' && request.action === 'runNow'))
-    return 'tasks cannot be changed'
-  return request.type === 'apply' && request.spread !== undefined ? 'retries cannot be spread' : undefined
 }

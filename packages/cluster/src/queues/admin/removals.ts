@@ -1,4 +1,4 @@
-import { UsageError, type AuditEntry } from '@conclave/core'
+import { type AuditEntry } from '@conclave/core'
 import type { TaskId } from '../../base/tasks/task-id.ts'
 import { NONE, type Row } from '../ledger/structures/columns.ts'
 import { audit } from '../rules/tasks/actions.ts'
@@ -35,12 +35,6 @@ export class Removals {
 
   constructor(state: QueueState) {
     this.#state = state
-  }
-
-  /** Throws `UsageError` while format version 2 is forbidden. */
-  assertAllowed(): void {
-    const reason = this.#state.format.whyNotFormat2
-    if (reason !== undefined) throw new UsageError(`tasks cannot be removed ${reason}`)
   }
 
   erase(id: TaskId, by: string): void {

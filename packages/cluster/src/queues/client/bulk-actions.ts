@@ -5,7 +5,6 @@ import { QUEUED_TASK_RULES } from '../../base/tasks/queue-options.ts'
 import type { BulkAction, Removal } from '../model/control.ts'
 import { bulkSteps, type Ask, type BulkPlan } from '../model/bulk-steps.ts'
 import { answerLost } from '../model/errors.ts'
-import type { Swept } from '../model/messages.ts'
 import {
   encodeFilter,
   ENDED_STATES,
@@ -107,20 +106,9 @@ export class BulkActions {
     return count
   }
 
-  /** Like `apply` with an empty filter, but it also works under a leader of 0.3.0. */
-  async applyToDead(type: 'retry' | 'discard', wait: WaitOptions = {}): Promise<number> {
-    try {
-      return await this.#run({ action: type, filter: {}, auditAs: `dead-letters.${type}` }, wait)
-    } catch (error) {
-      if (!this.#connection.hasOutdatedLeader || !(error instanceof UsageError)) throw error
-    }
-    for (let total = 0, before: number | undefined; ;) {
-      const swept: Swept = await this.#connection.ask({ type, queue: this.#queue, before }, wait)
-      total += swept.count
-      before = swept.before
-      if (before === undefined) return total
-      if (swept.count === 0) await sleep(this.#connection.source.platform.clock, BUSY_MS, wait.signal)
-    }
+  /** Like `apply` with an empty filter, under its own name in the audit trail. */
+  applyToDead(type: 'retry' | 'discard', wait: WaitOptions = {}): Promise<number> {
+    return this.#run({ action: type, filter: {}, auditAs: `dead-letters.${type}` }, wait)
   }
 
   /** The holds end first. Otherwise this could end the hold that a released task asks for anew. */

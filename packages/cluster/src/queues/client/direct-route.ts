@@ -19,7 +19,6 @@ import { whyUnserved } from './unserved.ts'
 /** The route of a process that has access to the znodes of its cluster. */
 export class DirectRoute implements QueueRoute {
   readonly hasInbox = true
-  readonly mayLackQueues = true
   readonly outageMs = undefined
   /** A link is replaced after this much silence, because its leader may be frozen. */
   readonly silenceMs = 3_000

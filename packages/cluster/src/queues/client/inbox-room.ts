@@ -8,7 +8,7 @@ import {
   TASK_BYTES,
   TOO_MANY_QUEUES,
   jsonBytes,
-  tooManyKinds,
+  TOO_MANY_KINDS,
 } from '../model/limits.ts'
 import type { Command } from '../model/messages.ts'
 import { DEFAULT_SETTINGS } from '../model/queue-settings.ts'
@@ -121,7 +121,7 @@ export class InboxRoom {
   #whyNoKind(): string | undefined {
     const kinds = 'different combinations of queue, name and labels'
     if (this.#total.kinds >= MAX_INBOX_KINDS) return `${NO_LEADER} tasks with ${MAX_INBOX_KINDS} ${kinds}`
-    return this.#usage.kinds > MAX_KINDS ? `no leader takes tasks, and ${tooManyKinds('labels')}` : undefined
+    return this.#usage.kinds > MAX_KINDS ? `no leader takes tasks, and ${TOO_MANY_KINDS}` : undefined
   }
 
   #count(queue: string, frameBytes: number): Unread {

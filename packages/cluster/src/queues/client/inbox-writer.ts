@@ -1,8 +1,5 @@
 import { isTransient, MultiError, type TransactionOp } from '@conclave/client'
 import { sleep } from '@conclave/core'
-import { FIRST_RELEASE_WITH } from '../../base/members/releases.ts'
-import { Candidates } from '../../base/members/candidates.ts'
-import type { NodeRelease } from '../../base/members/releases.ts'
 import { ignoring } from '../../base/znodes/ignoring.ts'
 import { untilAnswered } from '../../base/znodes/until-answered.ts'
 import { inboxNameOf } from '../model/inbox-frame.ts'
@@ -10,7 +7,6 @@ import { decodeUsage, encodeUsage, NO_TALLY, NO_USAGE } from '../model/inbox-usa
 import { encodeLines } from '../model/stored-lines.ts'
 import { InboxRoom } from './inbox-room.ts'
 import type { QueueSource } from './leader-connection.ts'
-import { formatOf } from './new-features.ts'
 import type { Batch } from './outbox.ts'
 import type { Registration } from './registration.ts'
 
@@ -31,18 +27,10 @@ export class InboxWriter {
   readonly #source: QueueSource
   readonly #signal: AbortSignal
   #lastPath: string | undefined
-  #candidates: Candidates | undefined
 
   constructor(source: QueueSource, signal: AbortSignal) {
     this.#source = source
     this.#signal = signal
-  }
-
-  /** Returns a node that may lead next, and could not read frames with a `NewFeature`. Tries until a server answers. */
-  findOldNode(): Promise<NodeRelease | undefined> {
-    const { zk, layout } = this.#source
-    const candidates = (this.#candidates ??= new Candidates(zk, layout))
-    return untilAnswered(zk, () => candidates.oldestBefore(FIRST_RELEASE_WITH.queueFormat3), this.#signal)
   }
 
   /** Tries until a server answers. */
@@ -62,15 +50,10 @@ export class InboxWriter {
   }
 
   /** Resolves when the outcome is certain. Without a `measure`, the tally misses the frame. */
-  async write(
-    { frame, lines, entries }: Batch,
-    registration: Registration,
-    measure?: Measure,
-  ): Promise<InboxAnswer> {
+  async write({ frame, lines }: Batch, registration: Registration, measure?: Measure): Promise<InboxAnswer> {
     const { zk, layout } = this.#source
     const { inbox } = layout.queues
-    registration.inboxFormat = formatOf(entries, registration.inboxFormat)
-    const data = encodeLines({ format: registration.inboxFormat, ...frame }, lines)
+    const data = encodeLines(frame, lines)
     const path = `${inbox}/${inboxNameOf(frame, data.length)}`
     const create: TransactionOp[] = [
       // A leader remembers the frames of a producer only while its znode exists.

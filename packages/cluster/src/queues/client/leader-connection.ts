@@ -5,7 +5,6 @@ import type { LinkSource } from '../../base/secret/cluster-network.ts'
 import type { ValueSource } from '../../storage/values/value-client.ts'
 import type { LeaderAddress } from '../model/leader-address.ts'
 import type { QueueLeaderMessage, ProducerMessage } from '../model/messages.ts'
-import { queueFormatOf } from '../model/old-nodes.ts'
 import type { LeaderFinder, LeaderListener, QueueRoute } from './queue-route.ts'
 
 /** How long adds wait for a leader that may be about to begin, before they go to the inbox. */
@@ -36,7 +35,6 @@ export class LeaderConnection {
   #network: Pick<Network, 'connect'> | undefined
   #link: ServiceLink | undefined
   #isOpen = false
-  #queueFormat = 1
   #opened: Deferred<void> = deferred()
   #downAtMs: number
   #reconnect: Timer | undefined
@@ -58,11 +56,6 @@ export class LeaderConnection {
 
   get isOpen(): boolean {
     return this.#isOpen
-  }
-
-  /** The newest format version that the open link takes. The leader, or its hub, would ignore the features of a later version. */
-  get queueFormat(): number | undefined {
-    return this.#isOpen ? this.#queueFormat : undefined
   }
 
   async start(): Promise<void> {
@@ -128,10 +121,8 @@ export class LeaderConnection {
     const link: ServiceLink = new ServiceLink(
       { network: this.#network, clock: platform.clock, ...address, service: 'queues' },
       {
-        onOpen: (_tasks, _linkId, release) => {
+        onOpen: () => {
           if (this.#link !== link) return
-          // A hub may pass the link on to an older node.
-          this.#queueFormat = Math.min(address.queueFormat, queueFormatOf(release))
           this.#isOpen = true
           this.failure = undefined
           this.#backoff.reset()

@@ -33,7 +33,7 @@ export function joinPages(
   if (pages.every((page, at) => page.next === undefined && taken[at] === page.views.length)) return { views }
   const texts = pages.map(({ views: own, positions, next, nextAtMs }, at) => {
     const isPassed = next !== undefined && taken[at] === own.length
-    const position = isPassed ? { after: next, afterMs: nextAtMs } : positions![taken[at]! - 1]
+    const position = isPassed ? { after: next, afterMs: nextAtMs } : positions[taken[at]! - 1]
     return formatPosition({ ...searches[at]!, ...position })
   })
   return { views, next: texts.join(SEPARATOR) }

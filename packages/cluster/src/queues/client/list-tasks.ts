@@ -5,14 +5,7 @@ import { within } from '../../base/znodes/within.ts'
 import type { FailureGroup } from '../model/insights.ts'
 import type { TaskView, TaskViews } from '../model/messages.ts'
 import type { Search } from '../model/questions.ts'
-import {
-  encodeFilter,
-  FILTER_OPTIONS,
-  isEndedState,
-  isNarrow,
-  splitFilter,
-  type TaskQuery,
-} from '../model/task-filter.ts'
+import { encodeFilter, FILTER_OPTIONS, splitFilter, type TaskQuery } from '../model/task-filter.ts'
 import type { QueuedTaskInfo } from '../model/views.ts'
 import { continued, joinPages } from './list-pages.ts'
 import type { QueueConnection } from './queue-connection.ts'
@@ -144,22 +137,14 @@ async function fillPage(connection: QueueConnection, search: Search, wait: WaitO
     page = {
       ...more,
       views: [...page.views, ...more.views],
-      positions: [page, more].flatMap(each => each.positions ?? []),
+      positions: [...page.positions, ...more.positions],
     }
   }
   return page
 }
 
-/** A plain list uses the requests that a leader of the release 0.3.0 knows. */
 function ask(connection: QueueConnection, search: Search, wait: WaitOptions): Promise<TaskViews> {
-  const { queue, filter, isNewestFirst, after, limit } = search
-  const { state } = filter
-  if (isNewestFirst === true || isNarrow(filter) || queue === undefined || typeof state === 'object')
-    return connection.askCurrent({ type: 'search', ...search }, wait)
-  const [type, start] = isEndedState(state)
-    ? (['listEnded', Number.MIN_SAFE_INTEGER] as const)
-    : (['list', 0] as const)
-  return connection.ask({ type, queue, state, after: after ?? start, limit }, wait)
+  return connection.askCurrent({ type: 'search', ...search }, wait)
 }
 
 export function limitOf({ limit }: LimitOptions, otherwise: number): number {

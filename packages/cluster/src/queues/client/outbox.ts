@@ -1,18 +1,10 @@
 import { TimeoutError, UsageError, type Clock } from '@conclave/core'
 import { Fifo } from '../../dispatch/fifo.ts'
-import type { TaskKind } from '../../base/tasks/step-request.ts'
+import type { TaskKind, TaskPlacing } from '../../base/tasks/step-request.ts'
 import { taskIdAt, type TaskId } from '../../base/tasks/task-id.ts'
 import { QueueFullError } from '../model/errors.ts'
 import { BATCH_BYTES, jsonBytes, refusalKindOf } from '../model/limits.ts'
-import {
-  refusedAdds,
-  type Command,
-  type Frame,
-  type FrameItem,
-  type ItemStatus,
-  type RefusedFeature,
-} from '../model/messages.ts'
-import { DEADLINES, featureOf, type Act } from './new-features.ts'
+import { refusedAdds, type Command, type Frame, type FrameItem, type ItemStatus } from '../model/messages.ts'
 
 export const MAX_FRAME_ITEMS = 2_048
 /** The delay before a full queue is tried again. It doubles while the queue takes nothing. */
@@ -25,7 +17,7 @@ const KIND_BYTES = new WeakMap<TaskKind, number>()
 /** An add or a command that waits for its frame. */
 export interface Entry {
   /** `LargeInputs` changes this, the line and the time, before the outbox gets the entry. */
-  what: Act
+  what: { readonly kind: TaskKind; readonly placing: TaskPlacing | undefined } | Command
   line: string
   /** How long the entry may wait while its queue accepts no add. */
   readonly waitMs: number
@@ -186,9 +178,6 @@ export class Outbox {
   #answerByNotes(frame: Frame, entries: readonly Entry[], notes: readonly ItemStatus[], nowMs: number): void {
     const refused = refusedAdds(frame, notes)
     const byIndex = new Map(notes.map(status => [status[0], status]))
-    const causes = new Map(
-      notes.flatMap(status => (status[1] === 'full' && status[3] ? [[status[2], status[3]]] : [])),
-    )
     const refusedKinds = new Set(notes.flatMap(([at, type]) => (type === 'full' ? kindOf(entries[at]!) : [])))
     const again = new Map<SendBuffer, { readonly reason: string; readonly entries: Entry[] }>()
     for (const [index, entry] of entries.entries()) {
@@ -199,8 +188,7 @@ export class Outbox {
         continue
       }
       const refusal = refusalKindOf(reason)
-      if (refusal === 'malformed' || isRefusedFor(causes.get(reason), entry))
-        reject(entry, () => new UsageError(reason))
+      if (refusal === 'malformed') reject(entry, () => new UsageError(reason))
       // The later adds of the queue may have other kinds, which the leader has not looked at.
       if (refusal === 'queues' || (refusal === 'kinds' && refusedKinds.has(kindOf(entry))))
         reject(entry, () => new QueueFullError(bufferOf(entry), reason))
@@ -208,7 +196,7 @@ export class Outbox {
       again.get(buffer)!.entries.push(entry)
     }
     for (const [buffer, { reason, entries: own }] of again) {
-      if (!causes.has(reason) && refusalKindOf(reason) === 'room') markFull(buffer, reason, nowMs)
+      if (refusalKindOf(reason) === 'room') markFull(buffer, reason, nowMs)
       requeue(buffer, own)
     }
   }
@@ -276,12 +264,6 @@ export class Outbox {
   #dropEmptyBuffers(): void {
     for (const [name, { entries }] of this.#buffers) if (entries.length === 0) this.#buffers.delete(name)
   }
-}
-
-/** A leader beside an old node refuses only the adds that use the feature. */
-function isRefusedFor(cause: RefusedFeature | undefined, entry: Entry): boolean {
-  if (cause === 'deadlines') return featureOf(entry) === DEADLINES
-  return cause === 'ownIds' && 'kind' in entry.what && entry.what.placing?.ownId !== undefined
 }
 
 /** The error of a command that was not applied. */

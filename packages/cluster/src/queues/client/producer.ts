@@ -1,12 +1,9 @@
 import { closedClusterError } from '@conclave/client'
-import { Backoff, deferred, onNextTurn, sleep, UsageError, type Deferred, type Timer } from '@conclave/core'
-import type { NodeRelease } from '../../base/members/releases.ts'
+import { Backoff, deferred, onNextTurn, sleep, type Deferred, type Timer } from '@conclave/core'
 import { AddUnknownError } from '../model/errors.ts'
 import type { Frame, QueueLeaderMessage, ItemStatus, ProducerMessage } from '../model/messages.ts'
-import { queueFormatOf, whileRuns } from '../model/old-nodes.ts'
 import { InboxWriter, type Measure } from './inbox-writer.ts'
 import type { LeaderConnection, RoutedSource } from './leader-connection.ts'
-import { featureOf, formatOf, type NewFeature } from './new-features.ts'
 import { Outbox, type Entry, type Batch } from './outbox.ts'
 import type { OutcomeWatch } from './outcome-watch.ts'
 import { Registration } from './registration.ts'
@@ -18,15 +15,6 @@ const CONFLICT_BACKOFF = { baseMs: 2, maxMs: 100 }
 
 /** See `InboxAnswer` for the strings. */
 type Answer = readonly ItemStatus[] | 'forgotten' | 'outdated'
-
-/** What the producer has found out before it cuts a frame. */
-interface Plan {
-  readonly hasNewFeature: boolean
-  /** A node that may read the inbox next, and knows no `NewFeature`. */
-  readonly oldNode: NodeRelease | undefined
-  /** Present if the frame goes to the inbox. */
-  readonly measure: Measure | undefined
-}
 
 /** See `LargeInputs`. */
 interface Uploads {
@@ -47,8 +35,6 @@ export class Producer {
   readonly #conflicts: Backoff
   readonly #closing = new AbortController()
   #registration: Registration | undefined
-  /** Set once this producer has used a `NewFeature`. */
-  #hasNewFeature = false
   #isRunning = false
   #checking: Timer | undefined
   /** The frame that waits for the leader's answer. `undefined` resolves it when the link ends. */
@@ -77,7 +63,6 @@ export class Producer {
       entry.isOver = true
       return entry.reject(refusal)
     }
-    this.#hasNewFeature ||= featureOf(entry) !== undefined
     this.#outbox.push(entry)
     this.#checking ??= this.#source.platform.clock.setTimer(CHECK_MS, () => this.#check())
     if (this.#isRunning) return
@@ -154,28 +139,26 @@ export class Producer {
 
   /** Never await between `#cut` and the send. An abort there would wrongly report that nothing was added. */
   async #sendNext(leader: LeaderConnection): Promise<void> {
-    let plan: Plan = { hasNewFeature: this.#hasNewFeature, oldNode: undefined, measure: undefined }
-    if (!this.#isCurrent(plan, leader)) {
-      plan = await this.#plan(leader)
-      if (!this.#isCurrent(plan, leader)) return
+    let measure: Measure | undefined
+    if (!this.#isCurrent(measure, leader)) {
+      measure = await this.#prepare(leader)
+      if (!this.#isCurrent(measure, leader)) return
     }
     // The inbox checks the producer's znode. That also covers the uploads, if they share its session.
     const renewing = this.uploads?.renew(this.#registration!.sessionId)
     if (renewing !== undefined) return renewing
-    const batch = this.#cut(plan, leader)
-    if (batch !== undefined) await this.#deliver(batch, leader, plan.measure)
+    const batch = this.#cut(measure)
+    if (batch !== undefined) await this.#deliver(batch, leader, measure)
   }
 
-  /** Waits for a way to the leader or to the inbox, and for a registration that fits it. */
-  async #plan(leader: LeaderConnection): Promise<Plan> {
+  /** Waits for a registration, and for a way to the leader or to the inbox. Resolves to a measure if the frame goes to the inbox. */
+  async #prepare(leader: LeaderConnection): Promise<Measure | undefined> {
     // The link opens meanwhile.
     if (this.#registration === undefined) await this.#register()
     if (!leader.isOpen) await this.#awaitLink(leader)
-    const hasNewFeature = this.#hasNewFeature
-    const oldNode = leader.isOpen || !hasNewFeature ? undefined : await this.#inbox?.findOldNode()
     this.#closing.signal.throwIfAborted()
-    if (!this.#isRegisteredFor(readableFormat(leader, oldNode))) await this.#register()
-    return { hasNewFeature, oldNode, measure: leader.isOpen ? undefined : await this.#inbox?.measure() }
+    if (this.#registration?.isUsable !== true) await this.#register()
+    return leader.isOpen ? undefined : this.#inbox?.measure()
   }
 
   /** With an inbox, the link may still be closed afterwards. */
@@ -184,34 +167,15 @@ export class Producer {
     while (!leader.isOpen && !this.#closing.signal.aborted) await leader.opened
   }
 
-  /** Whether nothing that the plan rests on has changed during its waits. */
-  #isCurrent({ hasNewFeature, oldNode, measure }: Plan, leader: LeaderConnection): boolean {
-    const hasSameWay = leader.isOpen === (measure === undefined)
-    return (
-      hasSameWay &&
-      hasNewFeature === this.#hasNewFeature &&
-      this.#isRegisteredFor(readableFormat(leader, oldNode))
-    )
-  }
-
-  /**
-   * Whether the registration can send frames of this version. An old leader skips inbox frames of a later
-   * version, and a higher frame number would then make them look like repeats.
-   */
-  #isRegisteredFor(format: number): boolean {
-    return this.#registration?.isUsable === true && this.#registration.inboxFormat <= format
+  /** Whether the registration is usable, and the frame's destination is still the right one. */
+  #isCurrent(measure: Measure | undefined, leader: LeaderConnection): boolean {
+    return leader.isOpen === (measure === undefined) && this.#registration?.isUsable === true
   }
 
   /** Takes the next frame from the outbox, and counts it as sent. */
-  #cut({ oldNode, measure }: Plan, leader: LeaderConnection): Batch | undefined {
+  #cut(measure: Measure | undefined): Batch | undefined {
     const registration = this.#registration!
-    const format = readableFormat(leader, oldNode)
-    const take = (entry: Entry): Error | string | undefined => {
-      const feature = featureOf(entry)
-      return feature !== undefined && feature.format > format
-        ? tooOld(feature, oldNode)
-        : measure?.room.take(entry)
-    }
+    const take = (entry: Entry): Error | string | undefined => measure?.room.take(entry)
     const batch = this.#outbox.cut(registration.nextFrame, this.#source.platform.clock.nowMs(), take)
     if (batch === undefined) return undefined
     registration.use(batch.frame)
@@ -248,13 +212,10 @@ export class Producer {
     const { signal } = this.#closing
     if (!leader.isOpen) await this.#awaitLink(leader)
     signal.throwIfAborted()
-    const format = formatOf(batch.entries, this.#registration!.inboxFormat)
-    const isServed = (): boolean => (leader.queueFormat ?? 0) >= format
-    const hasRoom = isServed() || (await this.#inbox?.measure())?.room.takesAnyFrame
+    const hasRoom = leader.isOpen || (await this.#inbox?.measure())?.room.takesAnyFrame
     if (this.#registration!.isLost) return 'forgotten'
-    if (isServed()) return this.#toLeader(leader, batch)
-    // An open link that does not take the frame leads to an older release, which has taken over.
-    if (this.#inbox === undefined) return leader.isOpen ? 'forgotten' : undefined
+    if (leader.isOpen) return this.#toLeader(leader, batch)
+    if (this.#inbox === undefined) return undefined
     if (hasRoom === true) return this.#toInbox(batch)
     await sleep(this.#source.platform.clock, CHECK_MS, signal)
     return undefined
@@ -295,22 +256,6 @@ export class Producer {
       this.#exchange.leader.reset()
     this.#checking = this.#outbox.isEmpty ? undefined : clock.setTimer(CHECK_MS, () => this.#check())
   }
-}
-
-/** The newest format version that the receiver of the next frame can read. */
-function readableFormat(leader: LeaderConnection, oldNode: NodeRelease | undefined): number {
-  return Math.min(
-    leader.queueFormat ?? Infinity,
-    oldNode === undefined ? Infinity : queueFormatOf(oldNode.release),
-  )
-}
-
-function tooOld({ name, release }: NewFeature, oldNode: NodeRelease | undefined): UsageError {
-  return new UsageError(
-    oldNode === undefined
-      ? `${name} need a leader of ${release} or later; upgrade all nodes first`
-      : `${name} cannot be used ${whileRuns(oldNode)}`,
-  )
 }
 
 /** Lets all callbacks of this turn of the event loop add their tasks first. */

@@ -18,7 +18,6 @@ import { limited, orGivenUp, withSignal, type WaitOptions } from '@conclave/reci
 import { untilAnswered } from '../../base/znodes/until-answered.ts'
 import { formatTaskId, type TaskId } from '../../base/tasks/task-id.ts'
 import { within } from '../../base/znodes/within.ts'
-import { ChangeFeed } from '../model/change-feed.ts'
 import { NoQueueLeaderError, StoreUnavailableError } from '../model/errors.ts'
 import {
   ANSWERED_ONCE,
@@ -26,7 +25,6 @@ import {
   type QueueLeaderMessage,
   type ProducerMessage,
   type Request,
-  guard,
 } from '../model/messages.ts'
 import {
   isUnfinished,
@@ -103,8 +101,6 @@ export class QueueConnection {
   readonly #stalls: StallWatch
   readonly #outcomes = new OutcomeWatch(message => this.#send(message))
   readonly #requests = new Map<number, OpenRequest>()
-  /** The failures that a leader before 0.5.0 has sent on the present link. */
-  #pushed: ChangeFeed | undefined
   #leader: LeaderConnection | undefined
   #starting: Promise<LeaderConnection> | undefined
   #isWakingLeader = false
@@ -200,10 +196,9 @@ export class QueueConnection {
     }
   }
 
-  /** Like `ask`, but repeats an unfinished aggregate. Throws `UsageError` under a leader of 0.3.0. */
+  /** Like `ask`, but repeats an unfinished aggregate. */
   async askCurrent<Answer>(request: Request, options?: WaitOptions, watch?: AnswerWatch): Promise<Answer> {
-    const answer = await this.ask<Answer | Unfinished | null>(request, options, watch)
-    if (answer === null) throw new UsageError('the leader is too old for this request; upgrade all nodes')
+    const answer = await this.ask<Answer | Unfinished>(request, options, watch)
     return isUnfinished(answer) ? this.askCurrent(request, options, watch) : answer
   }
 
@@ -246,27 +241,15 @@ export class QueueConnection {
     return this.#leader !== undefined || this.source.route.hasQueues()
   }
 
-  /** Whether a node of 0.3.0 leads. */
-  get hasOutdatedLeader(): boolean {
-    return this.#leader?.queueFormat === 1
-  }
-
   /** Throws `ClosedError`. */
   assertOpen(): void {
     this.#closing.signal.throwIfAborted()
     this.#lifecycle.assertOpen()
   }
 
-  /** A leader before 0.5.0 has no feed of failures, so this process keeps that feed, for all queues. */
-  async askChanges(topic: FeedTopic, from: FeedPosition | undefined, signal: AbortSignal): Promise<Changes> {
-    const request = { type: 'changes', ...topic, from } as const
-    const wait = { signal, timeoutMs: Infinity }
-    if (topic.onlyFailures !== true) return this.askCurrent(request, wait)
-    const answer = this.#pushed ? null : await this.ask<Changes | null>(request, wait)
-    if (answer !== null) return answer
-    if (this.#pushed === undefined) this.#send({ type: 'follow', queues: null })
-    this.#pushed ??= new ChangeFeed(-this.#lastRequest)
-    return orAborted(this.#pushed.poll(from, this.source.platform.clock), signal)
+  /** Waits for the changes of a topic that follow `from`. */
+  askChanges(topic: FeedTopic, from: FeedPosition | undefined, signal: AbortSignal): Promise<Changes> {
+    return this.askCurrent({ type: 'changes', ...topic, from }, { signal, timeoutMs: Infinity })
   }
 
   /** Ends the loops over `events` and `failures`. Everything else keeps working, and so do later streams. */
@@ -287,7 +270,6 @@ export class QueueConnection {
       this.#outcomes.failAll(() => error)
       const unsure = failure ?? closedClusterError('unknown')
       for (const open of this.#requests.values()) open.answer.reject(mayHaveActed(open) ? unsure : error)
-      this.#dropPushed()
       await Promise.all([this.#leader?.close(), this.spareLeader?.close()])
     })
   }
@@ -329,7 +311,6 @@ export class QueueConnection {
     const leader = new LeaderConnection(this.source, {
       onOpen: () => {
         this.#outcomes.onLinked()
-        this.#dropPushed()
         for (const [number, open] of this.#requests) this.#sendRequest(number, open)
       },
       onMessage: (message, lines) => this.#onMessage(message, lines),
@@ -382,10 +363,6 @@ export class QueueConnection {
       }
       case 'refused':
         return this.#requests.get(message.number)?.answer.reject(new UsageError(message.reason))
-      case 'failure': {
-        const { id, task, atMs, ...failure } = { ...message.failure, error: lines[0]! }
-        return this.#pushed?.push(['failed', id, task, atMs, { failure }])
-      }
       case 'deposed':
     }
   }
@@ -395,15 +372,10 @@ export class QueueConnection {
     this.#send({
       type: 'request',
       number,
-      request: guard(open.request),
+      request: open.request,
       token: open.token,
       afterInbox: this.#producer.afterInbox,
     })
-  }
-
-  #dropPushed(): void {
-    this.#pushed?.wake()
-    this.#pushed = undefined
   }
 
   #send(message: ProducerMessage): void {

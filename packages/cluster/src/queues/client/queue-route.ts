@@ -14,8 +14,6 @@ export interface QueueRoute {
   readonly isSessionSafe: boolean
   /** Whether adds can wait on the servers while no leader answers. Otherwise they wait in this process. */
   readonly hasInbox: boolean
-  /** Whether the cluster may have nodes of 0.2.0, which run no queues. */
-  readonly mayLackQueues: boolean
   /** Replaces the default timeouts of adds, requests and calls, except the wait for room in a full queue. */
   readonly outageMs: number | undefined
   /** A link is replaced if its leader answers no frame for this long. */

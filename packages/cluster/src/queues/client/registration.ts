@@ -22,8 +22,6 @@ export async function ensureQueues({ zk, layout }: Pick<QueueSource, 'zk' | 'lay
 
 /** A producer as leaders know it: an ephemeral znode, a block of ids, and the numbers of its frames. */
 export class Registration {
-  /** Stays set after a frame has needed a later version than 1, so an old leader cannot apply later frames first. */
-  inboxFormat: number = 1
   /** The session of the producer's znode. */
   readonly sessionId: bigint
   readonly #route: QueueRoute

@@ -3,7 +3,6 @@ import { cannotReach } from '../../base/link/service-link.ts'
 import { candidateOf } from '../../base/members/candidate-data.ts'
 import { decodeLosses } from '../../base/znodes/damage.ts'
 import { within } from '../../base/znodes/within.ts'
-import { queueFormatOf } from '../model/old-nodes.ts'
 import type { QueueSource } from './leader-connection.ts'
 import type { LeaderState } from './queue-route.ts'
 
@@ -29,6 +28,5 @@ export async function whyUnserved(
   if (leader === undefined) return undefined
   if (failure?.nodeId === leader.nodeId)
     return cannotReach(`the leader ${failure.nodeId}`, failure.endpoint, failure.reason)
-  if (queueFormatOf(leader.release) > 1) return undefined
-  return `node ${leader.nodeId} leads with Conclave ${leader.release}; upgrade the leader, or restart it beside a node of this release`
+  return undefined
 }

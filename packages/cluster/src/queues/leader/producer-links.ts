@@ -1,4 +1,4 @@
-import { onNextTurn, UsageError } from '@conclave/core'
+import { oldReleaseError, onNextTurn, UsageError } from '@conclave/core'
 import { LinkError } from '../../base/link/link.ts'
 import type { ServiceHandler, ServiceSender } from '../../base/link/worker-link.ts'
 import type { TaskAddress } from '../../base/tasks/own-id.ts'
@@ -14,16 +14,12 @@ import {
   isCommand,
   READING_REQUESTS,
   unguard,
-  withActor,
   type Frame,
   type QueueLeaderMessage,
   type ProducerMessage,
   type Request,
   type TaskView,
 } from '../model/messages.ts'
-import type { Ask } from '../model/bulk-steps.ts'
-import { isUnfinished } from '../model/questions.ts'
-import { OldClient } from './admin/old-client.ts'
 import { afterAskingWorkers, type AskPorts } from './admin/ask-workers.ts'
 import type { Remover } from './admin/remover.ts'
 import type { ColdTasks, NameNotes } from './cold/cold-tasks.ts'
@@ -58,7 +54,7 @@ export interface ProducerLinksOptions extends AskPorts, ServiceContext {
 /** Serves the links from producers. Most messages go straight to the machine, and some need reads first. */
 export class ProducerLinks {
   readonly #options: ProducerLinksOptions
-  readonly #links = new Map<number, { send: ServiceSender; notes: NameNotes; old: OldClient }>()
+  readonly #links = new Map<number, { send: ServiceSender; notes: NameNotes }>()
   readonly #firstAnswers = new FirstAnswers()
   #lastLink = 0
   #linkOfLastFrame = 0
@@ -71,12 +67,7 @@ export class ProducerLinks {
   accept(send: ServiceSender): ServiceHandler {
     const { machine, inbox, onChange } = this.#options
     const link = ++this.#lastLink
-    const ask: Ask = async request => {
-      const answer = await this.#answerOf(link, request)
-      return isUnfinished(answer) ? ask(request) : (answer as never)
-    }
-    const old = new OldClient(machine, link, ask)
-    this.#links.set(link, { send, notes: new Map(), old })
+    this.#links.set(link, { send, notes: new Map() })
     machine.subscribers.join(link)
     return {
       onMessage: (header, lines) => {
@@ -93,7 +84,6 @@ export class ProducerLinks {
       },
       onClose: () => {
         this.#links.delete(link)
-        old.followed = []
         machine.subscribers.leave(link)
       },
     }
@@ -105,10 +95,7 @@ export class ProducerLinks {
 
   /** Sends the producers away, because the node goes on as a worker. */
   close(): void {
-    for (const { send, old } of this.#links.values()) {
-      send({ type: 'deposed' })
-      old.followed = []
-    }
+    for (const { send } of this.#links.values()) send({ type: 'deposed' })
     this.#links.clear()
   }
 
@@ -145,8 +132,7 @@ export class ProducerLinks {
 
   #onMessage(link: number, message: ProducerMessage, lines: readonly string[]): void {
     const { machine } = this.#options
-    const old = this.#links.get(link)?.old
-    if (old === undefined) return
+    if (!this.#links.has(link)) return
     switch (message.type) {
       case 'frame': {
         const isKnown = machine.producers.has(message.frame.producer)
@@ -163,9 +149,6 @@ export class ProducerLinks {
       case 'unwatch':
         for (const id of message.ids) machine.subscribers.unwatch(link, id)
         return
-      case 'follow':
-        old.followed = message.queues
-        return this.#later(old.pushFailures(this.#options.onChange))
       case 'request': {
         const [{ number, token }, request] = [message, unguard(message.request)]
         const onError = this.#onUnavailable(link, { number })
@@ -271,6 +254,8 @@ export class ProducerLinks {
 
   async #checkAndAnswer(link: number, request: Request, tell: (answer: unknown) => void): Promise<void> {
     const { owners } = this.#options
+    if (isOutdated(request))
+      throw new UsageError(oldReleaseError('the application', '0.4.0 or older').message)
     const input = request.type === 'change' ? request.changes.input : undefined
     const answer = (): Promise<void> =>
       afterAskingWorkers(this.#options, request, () => this.#answer(link, request, tell))
@@ -311,7 +296,7 @@ export class ProducerLinks {
       case 'stalledWaits':
         return machine.stalledWaits(link, stalls())
       case 'cancel':
-        return this.#cancel(request.id, withActor(request).by)
+        return this.#cancel(request.id, request.by)
       case 'remove':
         return remover
           .removeTask(request.id, request.by)
@@ -331,9 +316,7 @@ export class ProducerLinks {
         return responder.apply(request)
       case 'retry':
       case 'discard':
-        return request.id === undefined
-          ? this.#links.get(link)?.old.sweep(withActor(request))
-          : machine.applyToDeadLetter(request.id, withActor(request))
+        return machine.applyToDeadLetter(request)
       default:
         return responder.answer(request)
     }
@@ -367,6 +350,12 @@ export class ProducerLinks {
   #later(work: Promise<void>): void {
     work.then(this.#options.onChange, this.#options.onFailure)
   }
+}
+
+/** Without this refusal, such a request would report that it has found no task. */
+function isOutdated(request: Request): boolean {
+  const changesTask = request.type === 'cancel' || request.type === 'retry' || request.type === 'discard'
+  return changesTask && !('id' in request && 'by' in request)
 }
 
 /** A malformed request that only reads has damaged nothing, so it must not end the term. */

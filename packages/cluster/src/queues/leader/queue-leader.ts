@@ -19,11 +19,9 @@ import type { FoldLimits } from '../machine/queue-machine.ts'
 import { foldLedger } from '../ledger/fold.ts'
 import { encodeLeaderAddress } from '../model/leader-address.ts'
 import { CAPACITY } from '../model/limits.ts'
-import { NEWEST_QUEUE_FORMAT } from '../model/stored-lines.ts'
 import type { StoredQueues } from './records/ledger-loader.ts'
 import { checkInbox } from './records/missing-frames.ts'
 import { namedObjects } from './repair/named-objects.ts'
-import { OldNodeWatch } from './old-node-watch.ts'
 import { ObjectCensus } from './repair/object-census.ts'
 import { pauseAll } from './pause-all.ts'
 import { QueueRepair } from './repair/queue-repair.ts'
@@ -47,7 +45,6 @@ export class QueueLeader implements Duty {
   readonly #onCreated: Watcher = () => void this.start().catch(this.#options.onFailure)
   readonly #repair: QueueRepair
   readonly #objects: TermStore
-  readonly #oldNodes: OldNodeWatch
   #service: QueueService | undefined
   #isLoading = false
   /** The znode of the log, as this term's first write has left it. Each term writes it once. */
@@ -62,9 +59,6 @@ export class QueueLeader implements Duty {
     // Each part of the service listens, and so does each read for a new producer.
     setMaxListeners(0, this.#closing.signal)
     this.#objects = new TermStore(options, () => this.#forgetStore())
-    this.#oldNodes = new OldNodeWatch(options, this.#closing.signal, () =>
-      this.service?.setOldNodes(this.#oldNodes.current),
-    )
     this.#repair = new QueueRepair(options, this.#closing.signal, paths => this.#setAside(paths))
   }
 
@@ -151,7 +145,6 @@ export class QueueLeader implements Duty {
       this.#repair.hasDamagedZnode(),
       this.#repair.restoreFolders(false),
       this.#objects.start(),
-      this.#oldNodes.start(),
     ])
     signal.throwIfAborted()
     const damage = [...loaded.damage, ...inbox.damage]
@@ -194,7 +187,6 @@ export class QueueLeader implements Duty {
       foldLimits,
       signal,
     })
-    this.#service.machine.oldNodes = this.#oldNodes.current
     await this.#service.start()
     if (mustPause !== undefined)
       await pauseAll(this.#options, this.#service, {
@@ -203,11 +195,7 @@ export class QueueLeader implements Duty {
       })
     for (const [jobId, parentId] of this.#parents) this.adoptJob(jobId, parentId)
     this.#parents.clear()
-    const data = encodeLeaderAddress({
-      nodeId,
-      endpoint: advertised,
-      queueFormat: NEWEST_QUEUE_FORMAT,
-    })
+    const data = encodeLeaderAddress({ nodeId, endpoint: advertised })
     applyFenced(zk, lease.check, [{ op: 'setData', path: keeper, data }]).catch(this.#options.onFailure)
     return { ...loaded, damage }
   }
@@ -222,7 +210,7 @@ export class QueueLeader implements Duty {
     }
   }
 
-  /** Forces a fold, because each record that names an object needs format version 2. */
+  /** Forces a fold, so that no stored record names an object any more. */
   async #forgetStore(): Promise<void> {
     await this.#started.promise
     await this.service?.rewrite(new Set())

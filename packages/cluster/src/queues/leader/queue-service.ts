@@ -19,7 +19,6 @@ import type { Commit, QueueEffect } from '../state/effects.ts'
 import { QueueMachine, type FoldLimits } from '../machine/queue-machine.ts'
 import type { Fold } from '../ledger/fold.ts'
 import type { Ledger } from '../ledger/ledger.ts'
-import type { OldNodes } from '../model/old-nodes.ts'
 import { Remover } from './admin/remover.ts'
 import { Searches } from './admin/searches.ts'
 import { Trimmer } from './admin/trimmer.ts'
@@ -211,8 +210,8 @@ export class QueueService {
   }
 
   /**
-   * Call this when a stopping hub has recorded the workers' tasks. A next leader of 0.9.0 would not know that a task
-   * which is cancelled later still counts towards a limit. So that commit and all later commits are not written.
+   * Call this when a stopping hub has recorded the workers' tasks. That record misses a task which is cancelled later,
+   * and which still counts towards a limit. So that commit and all later commits are not written.
    */
   sealLimits(): void {
     this.#maxAborts = this.machine.limitedAborts
@@ -225,12 +224,6 @@ export class QueueService {
 
   askParents(backlogId: string): void {
     this.machine.askParents(backlogId)
-    this.flushSoon()
-  }
-
-  setOldNodes(oldNodes: OldNodes): void {
-    this.machine.oldNodes = oldNodes
-    this.#archivist.advance()
     this.flushSoon()
   }
 

@@ -1,5 +1,6 @@
 import type { Ticket } from '../../base/tasks/task-id.ts'
 import type { Capacity } from '../model/limits.ts'
+import { QUEUE_FORMAT } from '../model/stored-lines.ts'
 import type { StoredAmendments } from './outcomes/amendments.ts'
 import type { StoredCatalogue } from './catalogue/catalogue.ts'
 import { NONE, type Row } from './structures/columns.ts'
@@ -16,9 +17,10 @@ export const LOAN_MS = 5_000
 
 /** Describes the ledger at the start of a log generation. Writing the manifest commits a fold. */
 export interface Manifest {
-  /** See `Ledger.format`. */
+  /** 0.10.0 names this version in its commits. The reader goes by the version in the header. */
   readonly format?: number | undefined
-  /** Set if `format` is needed only for as long as the manifest names objects of the store, or needs version 3. */
+  /** Whether the ledger has shelves, loans or volumes. 0.10.0 and earlier releases have stored that as `isFormatPassing`. */
+  readonly usesStore?: true | undefined
   readonly isFormatPassing?: true | undefined
   readonly generation: number
   readonly atMs: number
@@ -28,22 +30,19 @@ export interface Manifest {
   readonly catalogue: StoredCatalogue
   readonly producers: readonly [producer: number, last: LastFrame][]
   readonly keptKeys?: readonly string[]
-  /** The attempts of `keptKeys`, in the same order. Releases up to 0.9.0 neither write nor read them. */
+  /** The attempts of `keptKeys`, in the same order. Absent in data up to 0.9.0. */
   readonly keptAttempts?: readonly (KeptAttempt | null)[] | undefined
-  /** They are not among `keptKeys`, because releases up to 0.9.0 would take their names for keys. */
+  /** The shares of concurrency limits that cancelled attempts keep. They are not among `keptKeys`. */
   readonly keptShares?: readonly (readonly [name: string, attempt: KeptAttempt | undefined])[] | undefined
   readonly pages: readonly [number: number, goneRows: string][]
   readonly outcomePages: readonly OutcomePage[]
   readonly volumes?: readonly Volume[] | undefined
-  /** Releases before 0.5.0 ignore these two. */
   readonly amendments?: StoredAmendments | undefined
   readonly scrub?: Scrub | undefined
 }
 
 /** The data that `LedgerWriter` must write before it can delete the log before `generation`. */
 export interface Fold {
-  /** See `Ledger.format`. */
-  readonly format?: number | undefined
   readonly generation: number
   /** The manifest as JSON. */
   readonly manifest: string
@@ -76,13 +75,11 @@ export function foldLedger(ledger: Ledger, generation: number, capacity: Capacit
   if (!ledger.pages.some(page => needsScrub(page, scrub))) scrub.belowPage = undefined
   const { volumes, freedObjects, amendments } = ledger.archive
   ledger.usesStore = ledger.shelves.size + ledger.tasks.loans.size + volumes.length > 0
-  ledger.hasFormat3 &&= ledger.needsFormat3
-  const format = ledger.storedFormat
   ledger.catalogue.forgetHolds(ledger.atMs)
   ledger.catalogue.forgetStarts(ledger.atMs)
   const manifest: Manifest = {
-    format,
-    isFormatPassing: (format !== undefined && ledger.format === undefined) || undefined,
+    format: QUEUE_FORMAT,
+    usesStore: ledger.usesStore || undefined,
     generation,
     atMs: ledger.atMs,
     nextTicket: ledger.nextTicket,
@@ -98,7 +95,6 @@ export function foldLedger(ledger: Ledger, generation: number, capacity: Capacit
     scrub: (scrub.dueAtMs ?? scrub.belowPage) === undefined ? undefined : scrub,
   }
   return {
-    format,
     generation,
     manifest: JSON.stringify(manifest),
     pages,
@@ -110,9 +106,7 @@ export function foldLedger(ledger: Ledger, generation: number, capacity: Capacit
 
 /** Begins to restore an empty ledger. `restorePage` must follow for each page of the manifest. */
 export function restoreManifest(ledger: Ledger, manifest: Manifest): void {
-  ledger.hasFormat3 = manifest.format === 3
-  ledger.format = manifest.isFormatPassing ? undefined : manifest.format && Math.min(manifest.format, 2)
-  ledger.usesStore = manifest.isFormatPassing === true
+  ledger.usesStore = (manifest.usesStore ?? manifest.isFormatPassing) === true
   ledger.atMs = manifest.atMs
   ledger.nextTicket = manifest.nextTicket
   ledger.nextPage = manifest.nextPage
@@ -128,9 +122,9 @@ export function restoreManifest(ledger: Ledger, manifest: Manifest): void {
 }
 
 /** A few tasks must not keep the inputs of a whole shelf in memory. */
-function closeLoans({ tasks, atMs, mustKeepFormat1 }: Ledger): string[] {
+function closeLoans({ tasks, atMs }: Ledger): string[] {
   for (const loan of tasks.loans.values())
-    if (!loan.isUnread && (mustKeepFormat1 || loan.atMs + LOAN_MS <= atMs || 4 * loan.rows < loan.mostRows))
+    if (!loan.isUnread && (loan.atMs + LOAN_MS <= atMs || 4 * loan.rows < loan.mostRows))
       for (const row of tasks.loans.rowsOf(loan)) tasks.keepInput(row, tasks.inputOf(row))
   return tasks.loans.closeEmpty()
 }

@@ -66,35 +66,12 @@ export class Ledger {
   nextTicket = 1 as Ticket
   /** The time of the last record. */
   atMs = 0
-  /** Set once a record has needed a later format version than 1. Only `WayBack` clears it. */
-  format: number | undefined = undefined
-  /**
-   * Set while a node may lead that reads only format version 1, which knows neither the store nor lent inputs.
-   * That node runs tasks with own ids, but forgets the ids later.
-   */
-  mustKeepFormat1 = false
-  /** Set while the manifest or its log names objects of the store, which needs format version 2. */
+  /** Set while the manifest or its log names objects of the store. */
   usesStore = false
-  /** Set while the manifest or its log has something of `needsFormat3`. Each fold decides that anew. */
-  hasFormat3 = false
   /** Outcomes stay at least this long, unless their retention is 0. */
   minRetentionMs = 0
   /** The run time of the last success. */
   #runMs: number | undefined
-
-  /** The format version that commits and manifests name. */
-  get storedFormat(): number | undefined {
-    return this.hasFormat3 ? 3 : (this.format ?? (this.usesStore ? 2 : undefined))
-  }
-
-  /** Whether a leader that reads only format version 2 would ignore a part of the ledger. */
-  get needsFormat3(): boolean {
-    const { queues, kinds } = this.catalogue
-    return (
-      [...queues.values()].some(({ stored }) => stored.failureTask !== undefined) ||
-      [...kinds.values()].some(({ deadlines }) => deadlines > 0)
-    )
-  }
 
   /** Returns the row of a task that is live or a dead letter, or `NONE`. A task on a shelf has no row. */
   find(id: TaskId): Row {
@@ -146,13 +123,12 @@ export class Ledger {
         this.atMs = record[1]
         if (record[2] === undefined) return
         this.nextTicket = record[2] as Ticket
-        // The new leader may be older than 0.5.0, and log no run times.
+        // A new term begins. In data before 0.5.0, its records have no run times.
         this.#runMs = undefined
         return
       case 'frame':
         return void this.producers.set(record[1], { number: record[2], notes: record[3] })
       case 'kind':
-        if (record[2].isMixed) this.format = 2
         return void this.changedQueues.add(this.catalogue.addKind(record[1], record[2]).queue)
       case 'forgetUnused':
         for (const { tasks, queue } of this.catalogue.kinds.values())
@@ -164,14 +140,12 @@ export class Ledger {
         this.changedQueues.add(queue)
         if (record[3]) queue.endHolds(record[3])
         queue.configure(record[2])
-        this.hasFormat3 ||= record[2].failureTask !== undefined
         if (record[4] !== undefined) changePeriods(this, queue, before, record[4])
         return
       }
       case 'duplicate':
         return this.#keepOutcome(record[1], this.#kindOf(record[2]), 'moved', String(record[3]))
       case 'remove':
-        if (isRememberedId(this.tasks.details[this.#rowOf(record[1])])) this.format = 2
         return this.#remove(this.#rowOf(record[1]))
       case 'shelve':
         return this.#shelve(record, text)
@@ -200,11 +174,9 @@ export class Ledger {
           this.#rowOf(id),
           change.kind === undefined ? undefined : this.#kindOf(change.kind),
         ]
-        this.format = 2
         return changeTask(this.tasks, row, { ...change, kind, input: text }, atMs => this.#renew(row, atMs))
       }
       case 'removeQueue':
-        this.format = 2
         this.changedQueues.add(this.catalogue.queue(record[1]))
         return this.catalogue.removeQueue(record[1])
       case 'start': {
@@ -274,8 +246,6 @@ export class Ledger {
     const row = this.tasks.add(task, input)
     if ((details?.state ?? details?.errand ?? isPicked) === undefined) kind.totals.added++
     if (details === undefined) return
-    if (details.deadlineAtMs !== undefined) this.hasFormat3 = true
-    if (details.ownId !== undefined && !this.mustKeepFormat1) this.format = 2
     this.indexKeys(row)
   }
 
@@ -425,7 +395,6 @@ export class Ledger {
         details.place = details.debounceKey === undefined ? undefined : tasks.tickets[row]
         return this.indexKeys(row)
       case 'rewind':
-        this.format = 2
         dropDeadline(details)
         forgetFailures(details)
         return rewindJournal(this.family, [row, details], record[2])
@@ -437,7 +406,6 @@ export class Ledger {
         if (record[3] !== true) dropDeadline(details)
         return beginEntry((details.journal ??= newJournal()), record[2])
       case 'put':
-        this.format = 2
         if (record[3] !== true) dropDeadline(details)
         if (isRetriedRun(record[2], findEntry(details.journal, record[2].name))) totals.retried++
         return putEntry((details.journal ??= newJournal()), record[2])
@@ -477,11 +445,6 @@ export class Ledger {
     this.changedQueues.add(kind.queue)
     return kind
   }
-}
-
-/** Format version 1 has no row for an ended task's own id, so the removal of that row needs version 2. */
-export function isRememberedId(details: Details | undefined): boolean {
-  return details?.state === 'remembered' && details.ownId !== undefined
 }
 
 /** Whether a step has failed once more, and will run again. The end of a backoff also replaces the entry. */

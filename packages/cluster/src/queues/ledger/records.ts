@@ -19,7 +19,7 @@ export type LogRecord =
   | readonly [type: 'kind', number: number, kind: TaskKind]
   | readonly [type: 'forgetUnused']
   /**
-   * Releases before 0.5.0 neither write nor read the last two fields. With `sinceMs`, new periods also apply to
+   * Data before 0.5.0 lack the last two fields. With `sinceMs`, new periods also apply to
    * the ended tasks that had not expired at that time. Without it, no expiry changes.
    */
   | readonly [
@@ -39,7 +39,7 @@ export type LogRecord =
       dueAtMs?: number,
       orderKey?: string | null,
       details?: Details,
-      /** The task comes from a shelf, and leaves in the same commit. Releases before 0.5.0 count it as added. */
+      /** The task comes from a shelf, and leaves in the same commit. */
       isPicked?: true,
     ]
   | readonly [type: 'duplicate', id: TaskId, kind: number, firstId: TaskId]
@@ -50,38 +50,37 @@ export type LogRecord =
   /** The task becomes a dead letter. The text is the error. A retry repeats the entries of `causes`. */
   | readonly [type: 'bury', id: TaskId, untilMs: number, causes?: readonly string[]]
   | readonly [type: 'revive', id: TaskId, dropped: readonly string[], pending: readonly string[]]
-  /** The task has missed its deadline, and its `end` follows. It needs format version 3. */
+  /** The task has missed its deadline, and its `end` follows. */
   | readonly [type: 'expire', id: TaskId]
-  /** The next three need format version 2. The text of `change` is the new input. */
+  /** The text of `change` is the new input. */
   | readonly [type: 'change', id: TaskId, change: TaskChange]
   | readonly [type: 'rewind', id: TaskId, rewind: Rewind]
   | readonly [type: 'removeQueue', queue: string]
   /** Removes a dead letter or a remembered key. */
   | readonly [type: 'remove', id: TaskId]
   | readonly [type: 'park', id: TaskId, seen: number]
-  /** An entry lifts the task's deadline, unless its step has only failed. 0.6.0 ignores `keepsDeadline`. */
+  /** An entry lifts the task's deadline, unless its step has only failed. */
   | readonly [type: 'begin', id: TaskId, entry: JournalEntry, keepsDeadline?: true]
-  /** Adds or replaces an open entry. It needs format version 2. */
+  /** Adds or replaces an open entry. */
   | readonly [type: 'put', id: TaskId, entry: JournalEntry, keepsDeadline?: true]
   /** Ends an entry of the journal. The text is its value. `from` is the wait that had this event first. */
   | readonly [type: 'settle', id: TaskId, name: string, status: TaskEnd, from?: string]
   /** The text is the event's value. */
   | readonly [type: 'event', id: TaskId, event: string]
-  /** Adds to the task's history. The release 0.3.0 ignores it. */
+  /** Adds to the task's history. */
   | readonly [type: 'note', id: TaskId, note: Note]
-  /** An attempt has begun under a long rate limit. Releases before 0.5.0 ignore it. */
+  /** An attempt has begun under a long rate limit. */
   | readonly [type: 'start', id: TaskId, key: string | null]
-  /** `keep` blocks an order key until `pass`, as a cancelled attempt may still run. Releases up to 0.9.0 ignore `attempt`. */
+  /** `keep` blocks an order key until `pass`, as a cancelled attempt may still run. Data up to 0.9.0 lack `attempt`. */
   | readonly [type: 'keep', key: string, attempt?: KeptAttempt]
   | readonly [type: 'pass', key: string]
-  /** Removes outcomes. Releases before 0.5.0 would fail at a new type, but take this record for a no-op. */
+  /** Removes outcomes. The stored format has this as a form of `pass`. */
   | readonly [type: 'pass', key: '', erased: readonly TaskId[]]
   /**
-   * Keeps a cancelled attempt's share of the concurrency limits, until a plain `pass` of this name. Releases up to 0.9.0 take
-   * this record for a no-op. They would fail at a `keep` that names no key of a queue.
+   * Keeps a cancelled attempt's share of the concurrency limits, until a plain `pass` of this name.
    */
   | readonly [type: 'pass', name: string, erased: readonly [], kept: KeptAttempt]
-  /** The next five need format version 2. The text of `shelve` is the header, whose tasks lose their rows. */
+  /** The text of `shelve` is the header, whose tasks lose their rows. */
   | readonly [type: 'shelve', id: TaskId, kind: number, dueAtMs: number, summary: ShelfSummary]
   | readonly [type: 'unshelve', id: TaskId]
   /** A deferred add has proved not to be a duplicate. */
@@ -104,10 +103,10 @@ export interface Retry {
   readonly attempts: number
   readonly dueAtMs: number
   readonly doubts: number | undefined
-  /** Absent if the number stays. Releases before 0.5.0 ignore it. */
+  /** Absent if the number stays. */
   readonly losses?: number | undefined
   readonly dropped: readonly string[]
-  /** This key, or the `WHOLE_QUEUE`, waits until `dueAtMs`. Release 0.3.0 ignores it. */
+  /** This key, or the `WHOLE_QUEUE`, waits until `dueAtMs`. */
   readonly hold?: string | undefined
 }
 

@@ -237,7 +237,7 @@ export class KindBacklog implements Backlog {
 
   settle(
     { index: ticket, end, runMs, json, log }: AttemptResult,
-    { workerId, codeVersion, reportsStarts, isInFlight }: Reporter,
+    { workerId, codeVersion, isInFlight }: Reporter,
   ): 'keep' | 'release' {
     const state = this.#state
     const row = this.#rowOf(ticket)
@@ -250,8 +250,7 @@ export class KindBacklog implements Backlog {
         // A worker sees a deadline pass slightly early. The task must not start twice in the time that remains.
         if (json === EXPIRED && this.isAtMostOnce(ticket) && state.tasks.deadlineOf(row) < Infinity)
           state.ready.delay(row, Infinity)
-      } else if (reportsStarts === true && state.ready.phaseOf(row) === Phase.running)
-        this.#giveUp(row, { workerId, codeVersion })
+      } else if (state.ready.phaseOf(row) === Phase.running) this.#giveUp(row, { workerId, codeVersion })
       else this.#putBack(row)
       return 'release'
     }
@@ -282,7 +281,6 @@ export class KindBacklog implements Backlog {
     return 'keep'
   }
 
-  /** A worker of 0.5.0 also drops the attempts that it has aborted without a link. */
   takeBack([ticket]: Item, workerId: string): void {
     if (this.isAssigned(ticket)) this.#giveUp(this.#rowOf(ticket), { workerId })
   }

@@ -1,6 +1,6 @@
 // The front of all decisions about queues. `QueueMachine` passes frames, requests and time to the rules, and
 // decides when to commit and to fold. The dispatcher sees each kind as a `KindBacklog`. `needs.ts`,
-// `stalled-waits.ts` and `outlook.ts` explain waits, and `WayBack` returns to format version 1.
+// `stalled-waits.ts` and `outlook.ts` explain waits.
 
 import { mapPacked } from '@conclave/core'
 import type { Need } from '../../dispatch/waits/waits.ts'
@@ -27,10 +27,9 @@ import type {
   ItemStatus,
   QueueLeaderMessage,
   StalledWaits,
-  SweepRequest,
+  DeadLetterRequest,
   Swept,
 } from '../model/messages.ts'
-import type { OldNodes } from '../model/old-nodes.ts'
 import { Phase } from '../ready/ready-tasks.ts'
 import { taskFinderOf, type ShelfAdvice } from '../rules/cold/deferring.ts'
 import { SHELF_LIMITS, type ShelfLimits } from '../shelf/shelf-limits.ts'
@@ -63,7 +62,6 @@ import { StalledChildren } from '../rules/flows/stalled-children.ts'
 import { stalledWaits } from './stalled-waits.ts'
 import { recordSteps } from '../rules/flows/steps.ts'
 import { Reservations } from './reservations.ts'
-import { WayBack } from './way-back.ts'
 import { inputsOf, type WorkerInputs } from './worker-inputs.ts'
 
 /** When the leader folds the log. A takeover replays about this much. */
@@ -86,11 +84,6 @@ const LOG_PER_MANIFEST = 4
 /** How many timers one call of `advance` handles, so that the leader stays responsive. */
 const MAX_DUE = 20_000
 const STAMP_MS = 10_000
-/**
- * The longest time between two folds while the ledger has format version 3. Only a fold can end that version,
- * which keeps a reader of version 2 from leading.
- */
-const FORMAT_3_FOLD_MS = 60_000
 
 /**
  * Decides everything about the queues of one term. It has no I/O: the dispatcher calls its backlogs, the queue leader calls its
@@ -103,7 +96,6 @@ export class QueueMachine {
   readonly removals: Removals
   readonly held: HeldTasks
   readonly reservations: Reservations
-  readonly wayBack: WayBack
   readonly #state: QueueState
   readonly #limits: FoldLimits
   readonly #stalledChildren: StalledChildren
@@ -133,7 +125,6 @@ export class QueueMachine {
     restoreDeferred(this.#state)
     this.held = new HeldTasks(this.#state)
     this.reservations = new Reservations(this.#state)
-    this.wayBack = new WayBack(this.#state)
     followAllJobs(this.#state)
   }
 
@@ -161,12 +152,6 @@ export class QueueMachine {
     load.isReadingInbox = false
   }
 
-  set oldNodes(value: OldNodes) {
-    if (value.reason !== this.#state.format.oldNodes.reason) this.wayBack.lookSoon()
-    this.#state.format.oldNodes = value
-    this.#state.ledger.mustKeepFormat1 = value.reason !== undefined
-  }
-
   /** When the next timer of a task fires, for a delay, a sleep or a timeout. */
   get taskDueAtMs(): number {
     return this.#state.ready.timers.nextAtMs
@@ -183,7 +168,6 @@ export class QueueMachine {
     return Math.min(
       this.#state.load.isFoldFull ? Infinity : this.nextDueAtMs,
       this.#foldAtMs,
-      this.#returnAtMs,
       this.#stampAtMs,
       this.#state.log.dueAtMs,
       this.#state.ready.order.passAtMs,
@@ -290,8 +274,8 @@ export class QueueMachine {
     return true
   }
 
-  applyToDeadLetter(id: TaskId, request: SweepRequest): Swept {
-    return applyToDeadLetter(this.#state, id, request)
+  applyToDeadLetter(request: DeadLetterRequest): Swept {
+    return applyToDeadLetter(this.#state, request)
   }
 
   targetOf(action: BulkAction, task: LiveTask): Target | undefined {
@@ -386,7 +370,6 @@ export class QueueMachine {
     const commit = state.log.confirm()
     state.running.onCommitted(commit, zxid)
     state.unwritten.onCommitted(commit, state.ports.now())
-    this.wayBack.onCommitted(commit.bytes)
     if (commit.released.size > 0) this.#released.push(commit.released)
     // A producer must learn of an add before it learns of the outcome.
     for (const effect of commit.effects) state.effects.push(effect)
@@ -406,14 +389,13 @@ export class QueueMachine {
     const { closedLoans: names } = this.#folding!
     if (names.length > 0) this.#state.effects.push({ type: 'removeObjects', names })
     this.#folding = undefined
-    this.#state.format.isReturning = false
   }
 
   /** Returns what must happen now, in this order. Performing the effects can cause further effects. */
   takeEffects(): QueueEffect[] {
     const state = this.#state
     const nowMs = state.ports.now()
-    if ((nowMs >= this.#returnAtMs && this.wayBack.prepareFold()) || nowMs >= this.#foldAtMs) this.#fold()
+    if (nowMs >= this.#foldAtMs) this.#fold()
     state.flows.release()
     this.shelving.advance()
     if (state.ports.hasOwnServer !== true) offerEarly(state)
@@ -454,10 +436,6 @@ export class QueueMachine {
     return ready.leadMs() > 0 && this.taskDueAtMs < Infinity ? ledger.atMs + STAMP_MS : Infinity
   }
 
-  get #returnAtMs(): number {
-    return this.#folding === undefined ? this.wayBack.dueAtMs : Infinity
-  }
-
   get #foldAtMs(): number {
     const { log, tasks, ledger, load } = this.#state
     if (this.#folding !== undefined) return Infinity
@@ -473,9 +451,8 @@ export class QueueMachine {
     // The first outcomes after a takeover must not wait for a fold.
     if (isLong && log.isDurable(1)) return 0
     const needsAtMs = log.bytes > 0 ? 0 : Math.min(...ledger.outcomePages.map(page => page.expiresAtMs))
-    const ageMs = Math.min(this.#limits.ageMs, ledger.hasFormat3 ? FORMAT_3_FOLD_MS : Infinity)
     return Math.min(
-      Math.max(needsAtMs, this.#foldedAtMs + ageMs),
+      Math.max(needsAtMs, this.#foldedAtMs + this.#limits.ageMs),
       this.shelving.foldAtMs,
       ledger.scrub.dueAtMs ?? Infinity,
     )

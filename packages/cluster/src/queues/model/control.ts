@@ -1,4 +1,4 @@
-// The requests with which people find and change tasks. Leaders of 0.3.0 answer each with `null`.
+// The requests with which people find and change tasks.
 
 import type { TaskAddress } from '../../base/tasks/own-id.ts'
 import type { TaskId, Ticket } from '../../base/tasks/task-id.ts'
@@ -52,7 +52,7 @@ export type ShelfTarget = readonly [id: TaskId, sampleId: TaskId, count: number]
 export interface Selected {
   readonly targets: readonly Target[]
   readonly next?: number | undefined
-  /** The size of the tasks. Absent before 0.5.0. */
+  /** The size of the tasks. */
   readonly bytes?: number
 }
 
@@ -84,14 +84,14 @@ export interface DiscardShelvesRequest extends Pick<Selection, 'queue'>, Audited
 export interface Applied {
   readonly handled: number
   readonly count: number
-  /** The tasks of the same queue that were cancelled along with a target. Absent before 0.7.0. */
+  /** The tasks of the same queue that were cancelled along with a target. */
   readonly cancelledChildren?: readonly TaskId[] | undefined
 }
 
 /** The answer to `removeQueue`. A number is the `from` of the next request. */
 export type Removal = 'removed' | 'hasTasks' | number
 
-/** Removes the newest outcomes that match, after the position `from`. It came with 0.5.0. */
+/** Removes the newest outcomes that match, after the position `from`. */
 export interface RemoveOutcomesRequest extends Omit<Selection, 'action'> {
   readonly type: 'removeOutcomes'
   readonly from: { readonly after?: number; readonly afterMs?: number }
@@ -110,7 +110,7 @@ export type ControlRequest =
   | ChangeRequest
   | ApplyRequest
   | DiscardShelvesRequest
-  /** Ends what `RetryLaterError`s have asked of one key, or else of the queue and all keys. It came with 0.5.0. */
+  /** Ends what `RetryLaterError`s have asked of one key, or else of the queue and all keys. */
   | {
       readonly type: 'endHolds'
       readonly queue: string

@@ -1,5 +1,6 @@
 import { isCount, isRecord, parseJson, type Endpoint } from '@conclave/core'
 import type { CachedZnode } from '@conclave/recipes'
+import { QUEUE_FORMAT } from './stored-lines.ts'
 
 export interface NodeAddress {
   readonly nodeId: string
@@ -7,16 +8,14 @@ export interface NodeAddress {
 }
 
 /** The address of the queue leader. It is in the znode `keeper`, whose name all releases rely on. */
-export interface LeaderAddress extends NodeAddress {
-  /** The newest format version of the queues that the node reads. */
-  readonly queueFormat: number
-}
+export type LeaderAddress = NodeAddress
 
+/** 0.10.0 reads `queueFormat`, the newest format version that the leader reads. */
 export function encodeLeaderAddress(address: LeaderAddress): string {
-  return JSON.stringify({ ...address, publishesUsage: true })
+  return JSON.stringify({ ...address, queueFormat: QUEUE_FORMAT, publishesUsage: true })
 }
 
-/** Whether the leader that has written these data keeps the znode `usage` up to date. Leaders of 0.3.0 do not. */
+/** Whether the leader that has written these data keeps the znode `usage` up to date. Data of 0.3.0 have no such znode. */
 export function publishesUsage(data: Uint8Array | null): boolean {
   const value = parseJson(data)
   return !isRecord(value) || value['publishesUsage'] === true
@@ -32,10 +31,9 @@ export function decodeLeaderAddress(
   const value = znode === undefined || znode.stat.version === 0 ? undefined : parseJson(znode.data)
   if (!isRecord(value) || typeof value['nodeId'] !== 'string' || !isRecord(value['endpoint']))
     return undefined
-  const queueFormat = isCount(value['queueFormat']) ? value['queueFormat'] : 1
   const { host, port } = value['endpoint']
   return typeof host === 'string' && isCount(port)
-    ? { nodeId: value['nodeId'], endpoint: { host, port }, queueFormat }
+    ? { nodeId: value['nodeId'], endpoint: { host, port } }
     : undefined
 }
 

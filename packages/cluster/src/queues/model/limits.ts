@@ -33,9 +33,7 @@ export const MAX_KINDS = 10_000
 
 export const TOO_MANY_QUEUES: string = `the cluster has ${MAX_QUEUES} queues with tasks or settings`
 
-export function tooManyKinds(last: 'labels' | 'options'): string {
-  return `the cluster has tasks with ${MAX_KINDS} different combinations of queue, name and ${last}`
-}
+export const TOO_MANY_KINDS: string = `the cluster has tasks with ${MAX_KINDS} different combinations of queue, name and labels`
 
 export const MALFORMED_ADD = 'the hub has refused the options of this task: pass them as plain values'
 
@@ -44,14 +42,13 @@ export type RefusalKind = 'room' | 'queues' | 'kinds' | 'malformed'
 
 const REFUSAL_KINDS = new Map<string, RefusalKind>([
   [TOO_MANY_QUEUES, 'queues'],
-  [tooManyKinds('labels'), 'kinds'],
-  [tooManyKinds('options'), 'kinds'],
+  [TOO_MANY_KINDS, 'kinds'],
   [MALFORMED_ADD, 'malformed'],
 ])
 
 /**
  * Derives the kind of a refusal from its reason. A leader sends each refusal as `full` with a reason, because
- * old producers know no other form. So the texts of these reasons must never change.
+ * 0.10.0 producers know no other form. So the texts of these reasons must never change.
  */
 export function refusalKindOf(reason: string): RefusalKind {
   return REFUSAL_KINDS.get(reason) ?? 'room'

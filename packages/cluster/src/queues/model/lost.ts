@@ -1,7 +1,4 @@
-/**
- * What is lost with each type of damaged record. The texts must stay, because programs of 0.5.0 branch on
- * them.
- */
+/** What is lost with each type of damaged record. */
 export const LOST = {
   head: { lost: 'all tasks, outcomes and settings of the queues, except the newest', stops: 'all' },
   log: {

@@ -11,8 +11,7 @@ import type { ControlRequest, RemoveOutcomesRequest } from './control.ts'
 import type { Note } from './notes.ts'
 import type { Question, Search } from './questions.ts'
 import type { QueueChanges } from './queue-settings.ts'
-import { isNewFilter } from './task-filter.ts'
-import type { QueuedTaskInfo, QueuedTaskState, QueueFailure } from './views.ts'
+import type { QueuedTaskInfo, QueuedTaskState } from './views.ts'
 
 /** A change that is applied exactly once, like an add. The line of `send` is the event's value. */
 export type Command =
@@ -20,6 +19,7 @@ export type Command =
       readonly type: 'configure'
       readonly queue: string
       readonly changes: QueueChanges
+      /** Absent in frames that 0.3.0 has left in the inbox. */
       readonly by?: string
     }
   | { readonly type: 'send'; readonly id: TaskId | TaskAddress; readonly event: string }
@@ -42,15 +42,10 @@ export interface Frame {
   readonly whyFull?: string | undefined
 }
 
-export type RefusedFeature = 'ownIds' | 'deadlines'
-
 /** The fate of an item that was not simply applied. Records and messages list these as `notes`. */
 export type ItemStatus =
-  /**
-   * The queue had no room for this add, or for its later adds in the frame. With a `cause`, the leader refuses
-   * only adds that use it. That refusal uses `full`, because producers of 0.4.0 know no other.
-   */
-  | readonly [index: number, type: 'full', reason: string, cause?: RefusedFeature]
+  /** The queue had no room for this add, or for its later adds in the frame. */
+  | readonly [index: number, type: 'full', reason: string]
   | readonly [index: number, type: 'duplicate', firstId: TaskId]
   | readonly [index: number, type: 'missing']
   | readonly [index: number, type: 'refused', reason: string, fullQueue?: string]
@@ -93,8 +88,8 @@ export interface TaskView extends Omit<QueuedTaskInfo, Decoded> {
 
 export interface TaskViews {
   readonly views: readonly TaskView[]
-  /** Where each task is in the list. Absent before 0.5.0. */
-  readonly positions?: readonly Pick<Search, 'after' | 'afterMs'>[]
+  /** Where each task is in the list. */
+  readonly positions: readonly Pick<Search, 'after' | 'afterMs'>[]
   readonly next: number | undefined
   /** For outcomes: when the last of these tasks has ended. */
   readonly nextAtMs?: number | undefined
@@ -107,12 +102,12 @@ export type Request =
   | Question
   | ControlRequest
   | RemoveOutcomesRequest
-  /** Answered with whether the task has existed. It came with 0.5.0. */
+  /** Answered with whether the task has existed. */
   | { readonly type: 'remove'; readonly id: TaskId; readonly by: string }
   /** A hub sets `hidesKeys` for a caller that may read only figures. */
   | { readonly type: 'stats'; readonly queue?: string | undefined; readonly hidesKeys?: true }
   | { readonly type: 'inspect'; readonly id: TaskId }
-  /** A plain `search`, as 0.3.0 knows it. */
+  /** A plain `search`, as 0.10.0 sends it. */
   | {
       readonly type: 'list' | 'listEnded'
       readonly queue: string
@@ -120,21 +115,22 @@ export type Request =
       readonly after: number
       readonly limit: number
     }
-  | { readonly type: 'cancel'; readonly id: TaskId; readonly by?: string }
+  | { readonly type: 'cancel'; readonly id: TaskId; readonly by: string }
   /** Answered when the workers have returned the tasks that a pause or a new limit holds back. */
   | { readonly type: 'awaitWorkers' }
   /** Asks for the watched tasks that no node can run. */
   | { readonly type: 'stalledWaits' }
   /** Asks which of these owners no longer need their large values. */
   | { readonly type: 'unusedOwners'; readonly owners: readonly string[] }
-  /** Without `id`, as clients before 0.5.0 send it: all dead letters. `before` continues an earlier request. */
-  | {
-      readonly type: 'retry' | 'discard'
-      readonly queue: string
-      readonly id?: TaskId | undefined
-      readonly before?: number | undefined
-      readonly by?: string
-    }
+  | DeadLetterRequest
+
+/** Retries or discards one dead letter. */
+export interface DeadLetterRequest {
+  readonly type: 'retry' | 'discard'
+  readonly queue: string
+  readonly id: TaskId
+  readonly by: string
+}
 
 /** These change nothing. A hub closes all other requests to its narrow scopes. */
 export const READING_REQUESTS: ReadonlySet<string> = new Set<Request['type']>([
@@ -162,44 +158,22 @@ export const ANSWERED_ONCE: ReadonlySet<string> = new Set<Request['type']>([
   'removeOutcomes',
 ])
 
-/** A request with fields that a leader before 0.5.0 would ignore. Such a leader answers this with `null`. */
+/** 0.10.0 wraps some of its requests like this. */
 interface Guarded {
   readonly type: 'guarded'
   readonly request: Request
-}
-
-export function guard(request: Request): Request | Guarded {
-  const isNew =
-    request.type === 'changes'
-      ? request.onlyFailures || request.results || request.progress
-      : 'filter' in request &&
-        (isNewFilter(request.filter) || ('action' in request && request.action === 'remove'))
-  return isNew === true ? { type: 'guarded', request } : request
 }
 
 export function unguard(request: Request | Guarded): Request {
   return request.type === 'guarded' ? request.request : request
 }
 
-/** A request or a command that names who has sent it. */
-export type WithActor<Sent> = Sent & { readonly by: string }
-
-/** Programs of the release 0.3.0 do not say who they are. */
-export function withActor<Sent extends { readonly type: string; readonly by?: string }>(
-  sent: Sent,
-): WithActor<Sent> {
-  return { ...sent, by: sent.by ?? 'unknown' }
-}
-
-export type SweepRequest = WithActor<Extract<Request, { type: 'retry' | 'discard' }>>
-
 /** The answer to `stalledWaits`. */
 export type StalledWaits = readonly (readonly [reason: string, ids: readonly TaskId[]])[]
 
-/** The answer to `retry` and `discard`. `before` is set while dead letters are left. */
+/** The answer to `retry` and `discard`. */
 export interface Swept {
   readonly count: number
-  readonly before?: number | undefined
 }
 
 export type ProducerMessage = {
@@ -222,14 +196,7 @@ export type ProducerMessage = {
         readonly request: Request | Guarded
         readonly token?: string | undefined
       }
-    /** How releases before 0.5.0 subscribe to `failure`. It replaces the list of queues. `null`: all. */
-    | { readonly type: 'follow'; readonly queues: readonly string[] | null }
   )
-
-/** A failed attempt. Its line is the error. */
-export interface FailureView extends Omit<QueueFailure, 'id' | 'error'> {
-  readonly id: TaskId
-}
 
 export type QueueLeaderMessage =
   /** `isWatched`: the outcome of each item will follow. */
@@ -249,7 +216,7 @@ export type QueueLeaderMessage =
     }
   /** Its line is the answer as JSON. With `isKept`, it is the first answer to a request with this token. */
   | { readonly type: 'answer'; readonly number: number; readonly isKept?: true }
-  /** This request, or the watch of these ids, has failed because the store is down. 0.3.0 ignores it. */
+  /** This request, or the watch of these ids, has failed because the store is down. */
   | {
       readonly type: 'unavailable'
       readonly reason: string
@@ -258,6 +225,5 @@ export type QueueLeaderMessage =
     }
   /** The request would cost the leader too much. */
   | { readonly type: 'refused'; readonly number: number; readonly reason: string }
-  | { readonly type: 'failure'; readonly failure: FailureView }
   /** The term has ended. */
   | { readonly type: 'deposed' }

@@ -33,7 +33,6 @@ export interface FeedTopic {
   readonly progress?: boolean | undefined
 }
 
-/** Absent before 0.5.0. */
 export interface ChangeDetails {
   readonly ownId?: string | undefined
   /** The encoded result of `succeeded`, or the JSON of `progress`. */
@@ -65,7 +64,7 @@ export function isUnfinished(answer: unknown): answer is Unfinished {
   return (answer as Partial<Unfinished>).isUnfinished === true
 }
 
-/** Requests that change nothing. A leader of the release 0.3.0 answers them with `null`. */
+/** Requests that change nothing. */
 export type Question =
   | ({ readonly type: 'search' } & Search)
   | { readonly type: 'count' | 'failureGroups'; readonly queue: string | undefined; readonly filter: Filter }

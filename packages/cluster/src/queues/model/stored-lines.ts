@@ -3,25 +3,13 @@ import { failsChecksum, withChecksum } from '../../base/znodes/checksum.ts'
 import { JoinedLines } from '../../base/znodes/joined-lines.ts'
 import { CorruptQueueError } from './errors.ts'
 
-/** The default format version of the znodes below `queues`. See docs/reference/rules/formats.md. */
-const QUEUE_FORMAT = 1
-export const NEWEST_QUEUE_FORMAT = 3
+/** The format version of the znodes below `queues`. See docs/reference/rules/formats.md. */
+export const QUEUE_FORMAT = 3
 const NEWLINE = 10
 
 /** Each znode of the queues has a header of JSON in its first line. */
 export function encodeHeader(header: object): string {
   return `${JSON.stringify({ format: QUEUE_FORMAT, ...header })}\n`
-}
-
-/** Whether a leader of 0.3.0 accepts this record. */
-export function hasFirstFormat(data: Buffer): boolean {
-  return formatOf(data) === QUEUE_FORMAT
-}
-
-/** Returns `undefined` for data without a header. */
-export function formatOf(data: Buffer | null): number | undefined {
-  const header = data && parseJson(data.subarray(0, data.indexOf(NEWLINE)))
-  return isRecord(header) && typeof header['format'] === 'number' ? header['format'] : undefined
 }
 
 /** The header gets the checksum of the whole record. */
@@ -36,8 +24,7 @@ export function encodeLines(header: object, lines: readonly string[]): Buffer {
 /** Throws `NewerFormatError` and `CorruptQueueError`. */
 export function splitHeader<Header>(data: Buffer | null, path: string): { header: Header; body: Buffer } {
   const end = data?.indexOf(NEWLINE) ?? -1
-  const header =
-    end < 0 ? undefined : acceptFormat(parseJson(data!.subarray(0, end)), NEWEST_QUEUE_FORMAT, path)
+  const header = end < 0 ? undefined : acceptFormat(parseJson(data!.subarray(0, end)), QUEUE_FORMAT, path)
   if (!isRecord(header) || failsChecksum(data)) throw new CorruptQueueError(path)
   const { crc: _, ...fields } = header
   return { header: fields as Header, body: data!.subarray(end + 1) }

@@ -76,11 +76,6 @@ export function isAboutOutcomes(filter: Filter): boolean {
   return isEndedState(statesOf(filter)[0])
 }
 
-/** Whether a leader before 0.5.0 would misread the filter. */
-export function isNewFilter({ state, queues, matchOwnIds }: Filter): boolean {
-  return typeof state === 'object' || queues !== undefined || matchOwnIds === false
-}
-
 /** Whether the filter asks for more than a state. */
 export function isNarrow({ task, key, since, until, error, errorPattern }: Filter): boolean {
   return (task ?? key ?? since ?? until ?? error ?? errorPattern) !== undefined

@@ -75,22 +75,22 @@ export interface QueueStats extends TaskCounts {
   readonly settings: QueueSettings
   /** What counts towards `maxBytes`. */
   readonly bytes: number
-  /** The dedup keys and own ids of ended tasks. They add to `bytes`. Absent under a leader of 0.3.0. */
-  readonly rememberedKeys?: number | undefined
+  /** The dedup keys and own ids of ended tasks. They add to `bytes`. */
+  readonly rememberedKeys: number
   /** Its tasks in the store, if any. They count towards `bytes` only if the queue has set `maxBytes`. */
   readonly stored?: StoredTasks | undefined
-  /** How many of the waiting tasks are workflows that wait for room. Absent under a leader of 0.3.0. */
-  readonly waitingForRoom?: number | undefined
+  /** How many of the waiting tasks are workflows that wait for room. */
+  readonly waitingForRoom: number
   /**
    * The slots that the queue could use now: its running tasks, and those that lack only a slot. Tasks that wait for a key, a
-   * limit, a pause or their time do not count. Absent under a leader before 0.6.0.
+   * limit, a pause or their time do not count.
    */
-  readonly usableSlots?: number | undefined
+  readonly usableSlots: number
   /**
    * The slots that an autoscaler should provide: `usableSlots`, corrected for rate limits, brief bursts and tasks that no worker
-   * can run. Absent under a leader before 0.7.0.
+   * can run.
    */
-  readonly demand?: number | undefined
+  readonly demand: number
   /** What holds its tasks back, besides busy slots and their own delays. It names up to ten keys for each reason. Absent if nothing does. */
   readonly waits?: readonly QueueWait[] | undefined
   /** How long the oldest waiting task has been due. 0 if none waits. */
@@ -159,7 +159,7 @@ export interface QueuedTaskInfo extends Omissible<{
   /** No attempt begins from this time on. Only while the task can expire. */
   readonly expiresAtMs?: number | undefined
   readonly endedAtMs?: number | undefined
-  /** Why a waiting or delayed task has not begun. Absent under a leader before 0.5.0. */
+  /** Why a waiting or delayed task has not begun. */
   readonly waits?: readonly QueueWait[] | undefined
   /** Set while the worker of a running task is absent. */
   readonly absence?: WorkerAbsence | undefined

@@ -25,7 +25,6 @@ export interface PendingCommit extends Commit {
   bytes: number
   needsZxid: boolean
   needsServerTime: boolean
-  format: number | undefined
   /** The rows that wait for this commit. */
   readonly held: Row[]
   /** The attempts that workers may forget. Two arrays cost the garbage collector less than an object each. */
@@ -218,7 +217,6 @@ export class CommitLog {
     this.unwrittenBytes += bytes
     this.onRecord?.(record, text)
     this.#ledger.apply(record, text)
-    this.#open.format = this.#ledger.storedFormat
   }
 
   #seal(nextGeneration: number): void {
@@ -242,7 +240,6 @@ function newCommit(serial: number, generation: number, index: number): PendingCo
     bytes: 0,
     needsZxid: false,
     needsServerTime: false,
-    format: undefined,
     held: [],
     released: new Map(),
     ended: [],

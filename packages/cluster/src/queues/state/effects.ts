@@ -9,8 +9,6 @@ import type { QueueLeaderMessage } from '../model/messages.ts'
 
 /** One znode of the log. */
 export interface Commit {
-  /** See `Ledger.format`. */
-  readonly format?: number | undefined
   readonly generation: number
   /** Counts from 0 in each generation. */
   readonly index: number

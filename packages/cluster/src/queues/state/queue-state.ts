@@ -19,7 +19,6 @@ import { ChangeFeeds } from './change-feeds.ts'
 import { CommitLog, type LogPosition } from './commit-log.ts'
 import { Effects } from './effects.ts'
 import { FlowGate } from './flow-gate.ts'
-import { FormatPolicy } from './format-policy.ts'
 import { Load } from './load.ts'
 import { RunningAttempts, type WorkerPorts } from './running-attempts.ts'
 import { Subscribers } from './subscribers.ts'
@@ -86,7 +85,6 @@ export interface EndingState extends WaitState {
 export interface AdmissionState extends EndingState {
   readonly kinds: KindRegistry
   readonly flows: FlowGate
-  readonly format: FormatPolicy
 }
 
 /** For rules that move tasks to the store and back, or find them there. */
@@ -118,7 +116,6 @@ export function newQueueState(
     jobsOfTasks: new Map(),
     subscribers: new Subscribers(),
     flows: new FlowGate(base),
-    format: new FormatPolicy(ports.now),
     pins: new Pins(tasks, base.deferred, ports.now),
     feeds: new ChangeFeeds(base),
   }

@@ -1,5 +1,5 @@
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
-import { CONCLAVE_VERSION } from '../../base/members/version.ts'
+import { CONCLAVE_VERSION } from '@conclave/core'
 import type { StepTries } from '../steps/replay.ts'
 import type { RunningAttempt } from './attempt.ts'
 

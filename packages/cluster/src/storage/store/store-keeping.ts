@@ -18,7 +18,6 @@ export interface StoreKeeping {
 
 const DEFAULT_KEEPING: StoreKeeping = { forMs: 86_400_000, maxBytes: 100 * 2 ** 30 }
 
-/** The record has a znode of its own, because release 0.4.0 drops unknown fields of the setting and the hold. */
 export async function readKeeping({ zk, layout }: ClusterZnodes): Promise<StoreKeeping> {
   const znode = await zk.getData(layout.storeKeeping).catch(ignoring('NO_NODE'))
   const record = znode && decodeRecord(znode.data, layout.storeKeeping)

@@ -57,7 +57,6 @@ export interface PresentSetting extends StoreSetting {
 
 export const NO_STORE: StoreSetting = { earlier: [] }
 
-/** Release 0.4.0 drops `unseen`, `copiedFrom` and `retired`, and so leaves those places alone. */
 export function encodeSetting(setting: StoreSetting): Buffer {
   const { place, earlier, isClosing, awaitsUrl, birth, home, unseen, copiedFrom, retired } = setting
   return encodeRecord({ place, earlier, isClosing, awaitsUrl, birth, home, unseen, copiedFrom, retired })

@@ -21,11 +21,7 @@ export interface StoreWatchOptions {
   /** The option `store` of this node. */
   readonly wantedUrl: string | undefined
   /** Asks the other candidates to run the probe, and resolves to their answers by node id. Empty unless this node leads. */
-  readonly askCandidates: (
-    place: StoreLocation,
-    probe: Probe,
-    own: Failures,
-  ) => Promise<ReadonlyMap<string, Failures>>
+  readonly askCandidates: (place: StoreLocation, probe: Probe) => Promise<ReadonlyMap<string, Failures>>
   /** If set, a good probe does not clear the meter, whose failure may come from the `valueStore`. */
   readonly hasValueStore: boolean
   readonly resign: () => void
@@ -76,7 +72,7 @@ export class StoreWatch {
       const [reason] = Object.values(own)
       if (reason === undefined) return true
       if (store.clock.nowMs() < this.#rest.sinceMs + this.#rest.forMs) return false
-      const answers = await askCandidates(place, probe, own)
+      const answers = await askCandidates(place, probe)
       better = (better ?? [...answers.keys()]).filter(id => isBetter(answers.get(id) ?? own, own))
       if (better.length === 0) return false
       if (round === ROUNDS) {

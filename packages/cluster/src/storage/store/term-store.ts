@@ -1,7 +1,6 @@
 import { setMaxListeners } from 'node:events'
 import type { Watcher } from '@conclave/client'
 import { deferred, orAborted, sleep } from '@conclave/core'
-import { Candidates } from '../../base/members/candidates.ts'
 import { CHANGED, MISSING } from '../../base/znodes/damage.ts'
 import type { Duty, Term } from '../../base/znodes/duty.ts'
 import { untilAnswered, untilFound } from '../../base/znodes/until-answered.ts'
@@ -50,10 +49,8 @@ export class TermStore implements TermObjects, Duty {
   /** Aborts when the setting changes. */
   #version = new AbortController()
   #settingChange = deferred()
-  /** Unknown while the cluster has no store. */
-  #hasOldNode: boolean | undefined
   #isFollowing = false
-  #isFollowingNodes = false
+  #isFollowingHold = false
   #nextPage: number | undefined
   /** The pages that the ledger had when the term began. */
   #named: ReadonlySet<string> | undefined
@@ -96,7 +93,7 @@ export class TermStore implements TermObjects, Duty {
   }
 
   get isOpen(): boolean {
-    return isOwn(this.#setting) && !this.isClosing && this.#hasOldNode === false
+    return isOwn(this.#setting) && !this.isClosing
   }
 
   get isClosing(): boolean {
@@ -119,7 +116,7 @@ export class TermStore implements TermObjects, Duty {
     if (this.#anyTrouble !== undefined) return `the store does not answer: ${this.#anyTrouble}`
     if (this.#setting?.place === undefined || this.isClosing)
       return `the cluster has no store: ${this.#howToAddStore}`
-    return this.#hasOldNode === true ? 'the store stays unused until all nodes are upgraded' : undefined
+    return undefined
   }
 
   get #howToAddStore(): string {
@@ -131,7 +128,7 @@ export class TermStore implements TermObjects, Duty {
 
   /** Resolves when `isOpen` and `isClosing` are up to date. It asks only ZooKeeper. */
   start(): Promise<void> {
-    const { store, zk, layout } = this.#options
+    const { store, layout } = this.#options
     if (store === undefined) return Promise.resolve()
     if (!this.#isFollowing) {
       this.#isFollowing = true
@@ -143,10 +140,7 @@ export class TermStore implements TermObjects, Duty {
         })
       this.#follow(layout.store, async watch => {
         const setting = await this.#retries.run(() => read(watch), this.#closing.signal)
-        if (setting?.place !== undefined && !this.#isFollowingNodes) {
-          await this.#followNodes(new Candidates(zk, layout))
-          this.#followHold()
-        }
+        if (setting?.place !== undefined && !this.#isFollowingHold) this.#followHold()
         this.#apply(store, setting)
       })
     }
@@ -236,6 +230,7 @@ export class TermStore implements TermObjects, Duty {
 
   #followHold(): void {
     const { zk, layout } = this.#options
+    this.#isFollowingHold = true
     this.#follow(layout.storeHold, async watch => {
       const look = (): Promise<unknown> =>
         createStoreHold(this.#options).then(() => zk.exists(layout.storeHold, { watch }))
@@ -313,23 +308,6 @@ export class TermStore implements TermObjects, Duty {
   #finishClosing(): void {
     if (this.isClosing && isSettled(this.#setting) && this.#writesInFlight === 0)
       this.#run(() => this.#upkeep!.finishClosing(this.#onEmpty), this.#version.signal)
-  }
-
-  /** Resolves after the first look at the candidates. */
-  #followNodes(line: Candidates): Promise<void> {
-    const { zk, layout } = this.#options
-    const { signal } = this.#closing
-    const known = deferred()
-    this.#isFollowingNodes = true
-    this.#follow(layout.election, async watch => {
-      const look = (): Promise<[unknown, boolean]> =>
-        Promise.all([zk.getChildren(layout.election, { watch }), line.hasOldNode()])
-      const [, hasOldNode] = await untilAnswered(zk, look, signal)
-      this.#hasOldNode = hasOldNode
-      this.#tell()
-      known.resolve()
-    })
-    return orAborted(known.promise, signal)
   }
 
   /** Calls `look` now, and again whenever the watcher that it has set on `path` fires. */

@@ -82,7 +82,7 @@ export interface UnusedObject extends Unused {
 export type ListedObject = Omit<UnusedObject, 'bytes'> & { readonly bytes?: number }
 
 /**
- * Reads the object `HELD`. Release 0.4.0 reads and writes only the first two fields of each entry. Such an
+ * Reads the object `HELD`. Release 0.4.0 has stored only the first two fields of each entry. Such an
  * object has no age yet, so its `sinceMs` is `Infinity`, which JSON stores as `null`.
  */
 export function decodeUnused(data: Uint8Array | undefined): ListedObject[] {

@@ -13,7 +13,7 @@ import { UnusedValues, type ListedValue } from './unused-values.ts'
 export const SWEEP_MS = 60_000
 /** The delay before another sweep of a closing store. A sweep can leave values, for example while the queues load. */
 const AGAIN_MS = 5_000
-/** A decision to delete expires after this time, because releases before 0.5.0 use the names of a job's values again. */
+/** A decision to delete expires after this time, because a job that was submitted before 0.5.0 has no unique names for its values. */
 const DECISION_MS = 10_000
 const VALUES_PER_DECISION = 500
 

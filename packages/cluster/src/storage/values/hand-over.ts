@@ -121,8 +121,7 @@ async function give({ files, client }: HandOverOptions, heir: Heir, name: string
       found !== undefined &&
       (found.length > 0 || (await client.write(heir.place, jobId, files.chunks(jobId, hash))) !== undefined)
     if (hasIt) heir.values.add(name)
-    // A node of 0.2.0 refuses the values of queues, and still takes those of jobs.
-    else if (found === undefined || !isQueuedOwner(jobId)) heir.hasFailed = true
+    else heir.hasFailed = true
   } catch (error) {
     // Ignore a missing file. Its job has been removed meanwhile.
     if (!(error instanceof ValueStorageError)) throw error

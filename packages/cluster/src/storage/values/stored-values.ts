@@ -1,7 +1,6 @@
 import { createHash } from 'node:crypto'
 import type { ZooKeeper } from '@conclave/client'
 import { messageOf, orAborted } from '@conclave/core'
-import { Candidates } from '../../base/members/candidates.ts'
 import { listAll } from '../store/checked-store.ts'
 import { REQUEST_MS, type ClusterStore } from '../store/cluster-store.ts'
 import { SET_ASIDE, setAsideOf, valueObjectOf, VALUES } from '../store/object-names.ts'
@@ -51,7 +50,6 @@ export class StoredValues {
   readonly #zk: ZooKeeper
   readonly #layout: ClusterLayout
   readonly #store: ClusterStore
-  readonly #line: Candidates
   readonly #history: StoreHistory
   #claim: { readonly untilMs: number; readonly done: Promise<void> } | undefined
   #restsUntilMs = -Infinity
@@ -62,7 +60,6 @@ export class StoredValues {
     this.#zk = zk
     this.#layout = layout
     this.#store = store
-    this.#line = new Candidates(zk, layout)
     this.#history = new StoreHistory({ zk, layout }, store)
   }
 
@@ -242,7 +239,7 @@ export class StoredValues {
     return this.#soon(async limit => {
       const setting = await this.#store.read(limit)
       if (setting?.place === undefined || setting.isCopied || setting.isClosing === true) return undefined
-      return (await this.#line.hasOldNode()) ? undefined : setting
+      return setting
     }, signal)
   }
 

@@ -28,7 +28,7 @@ export class ValueStorageError extends ConclaveError {
 
 /**
  * The large values on a host, as files `<job>.<hash>`. All nodes of the host share the folder, so a value survives the death of
- * the process that wrote it. The values of queues are in a second folder beside it, which nodes of 0.2.0 never sweep.
+ * the process that wrote it. The values of queues are in a second folder beside it.
  */
 export class ValueFiles {
   readonly #disk: Disk

@@ -81,7 +81,7 @@ export class ValueLink implements AsyncDisposable {
   }
 }
 
-/** Lists the values of a node. Resolves to `undefined` for a node up to release 0.3.0. */
+/** Lists the values of a node. Resolves to `undefined` if the request fails there. */
 export async function listValues(link: ValueLink): Promise<readonly string[] | undefined> {
   const names: string[] = []
   for (;;) {

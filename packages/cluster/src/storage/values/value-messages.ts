@@ -8,11 +8,11 @@ export type ValueRequest =
   | { readonly type: 'write'; readonly jobId: string; readonly isStored?: boolean | undefined }
   /** Asks which of these values the node has. Their names are lines, in the reply too. It fails on a leaving node. */
   | { readonly type: 'find' }
-  /** Asks for the next names of values, sorted. The reply is `found`. It fails on nodes up to release 0.3.0. */
+  /** Asks for the next names of values, sorted. The reply is `found`. */
   | { readonly type: 'list'; readonly after: string }
-  /** Asks a drained node to copy its values to other hosts. It fails on nodes that are too old for this. */
+  /** Asks a drained node to copy its values to other hosts. */
   | { readonly type: 'handOver' }
-  /** Asks whether the node finds this place of a store. The reply is `ready` or `noStore`. It fails on nodes up to release 0.3.0. */
+  /** Asks whether the node finds this place of a store. The reply is `probed` or `noStore`, and `ready` without a probe. */
   | { readonly type: 'findStore'; readonly place: StoreLocation; readonly probe?: Probe }
 
 /** The bytes of `chunk` are a line in Base64. */
@@ -25,7 +25,7 @@ export type ValueReply =
   | { readonly type: 'handedOver' }
   /** The hand-over has left values that no other host has. */
   | { readonly type: 'stranded'; readonly reason: string }
-  /** The reply to `findStore` with a probe. Nodes of release 0.4.0 ignore the probe. */
+  /** The reply to `findStore` with a probe. */
   | { readonly type: 'probed'; readonly failures: Failures }
   | { readonly type: 'noStore'; readonly reason: string }
   /** The node does not have the value, and the cluster's store does not answer the node. */
@@ -34,12 +34,10 @@ export type ValueReply =
 
 /** What a node has found at the place of a store. */
 export type StoreFinding =
-  /** With `hasOnlyRead`, the node has read the marker, and has tried no other operation. */
-  | { readonly type: 'probed'; readonly failures: Failures; readonly hasOnlyRead?: true }
+  | { readonly type: 'probed'; readonly failures: Failures }
   | { readonly type: 'noStore'; readonly reason: string }
 
-/** Converts the reply to `findStore`. A node of release 0.4.0 says `ready`, and earlier nodes cannot tell. */
+/** Converts the reply to `findStore`. */
 export function findingOf(reply: ValueReply): StoreFinding | undefined {
-  if (reply.type === 'ready') return { type: 'probed', failures: {}, hasOnlyRead: true }
   return reply.type === 'probed' || reply.type === 'noStore' ? reply : undefined
 }

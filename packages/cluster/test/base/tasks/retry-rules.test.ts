@@ -47,9 +47,9 @@ describe.each(STORIES)('end of an attempt - %s', (_title, policy, story) => {
       const isLoss = cause !== 'thrown' && cause !== 'final'
       if (isLoss) {
         // The worker links again with the slots for this cause, and gets a neighbour.
-        rig.link('w', { slots: 2, held: rig.held, reportsStarts: true })
+        rig.link('w', { slots: 2, held: rig.held, isMute: true })
         if (cause !== 'lostAlone') rig.add([{ queue: `other ${at}`, task: 'a', attempts: 2 }])
-        if (cause === 'lostInDoubt') rig.link('w', { slots: 1, held: rig.held, reportsStarts: true })
+        if (cause === 'lostInDoubt') rig.link('w', { slots: 1, held: rig.held, isMute: true })
         rig.kill('w')
         rig.configure({ isPaused: true }, `other ${at}`)
         rig.link('w')

@@ -41,7 +41,7 @@ test('tokens - rise with each zxid beyond the first range, and the next term is 
   const { layout } = coordination
   const { zk } = await coordination.connect()
   const lease = await coordination.passing(new LeaderElection(zk, layout.election).campaign())
-  const options = { zk, layout, lease, isElected: true, hasOldNode: () => Promise.resolve(false) }
+  const options = { zk, layout, lease, isElected: true }
   const tokens = await coordination.passing(takeTokens(options))
   const seen = [tokens.after(lease.fencingToken)]
   for (let write = 1n; write <= 25_000n; write++) {
@@ -56,19 +56,16 @@ test('tokens - rise with each zxid beyond the first range, and the next term is 
   await expect(coordination.passing(takeTokens(options))).rejects.toMatchObject({ code: 'DEPOSED' })
 })
 
-test('tokens - stay zxids while an old node may lead, but never fall back to them', async () => {
+test('tokens - come from the counter, and the elected leader publishes its token', async () => {
   await using coordination = await SimulatedCoordination.start()
   const { layout } = coordination
   const { zk } = await coordination.connect()
   const lease = await coordination.passing(new LeaderElection(zk, layout.election).campaign())
-  const take = async (isMixed: boolean): Promise<bigint> => {
-    const hasOldNode = (): Promise<boolean> => Promise.resolve(isMixed)
-    return (await coordination.passing(takeTokens({ zk, layout, lease, isElected: true, hasOldNode }))).first
-  }
-  expect([await take(true), await take(true)]).toEqual([lease.fencingToken, lease.fencingToken])
-  const counted = await take(false)
+  const take = async (): Promise<bigint> =>
+    (await coordination.passing(takeTokens({ zk, layout, lease, isElected: true }))).first
+  const counted = await take()
   expect(counted).toBeGreaterThanOrEqual(numberAt(0))
-  const later = await take(true)
+  const later = await take()
   expect(later).toBeGreaterThan(counted)
   expect(await coordination.passing(readPublishedToken(zk, layout))).toEqual({
     zxid: lease.fencingToken,

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest'
-import { completeAgent } from '../../../src/fleet/records/agent-record.ts'
+import { agentRecord } from '../../support/agent-records.ts'
 import { isEmpty, shareOf, type FleetState, type ListedAgent } from '../../../src/fleet/control/shares.ts'
 
 function agent(host: string, up: number, isNode = false): ListedAgent {
   const nodes = Array.from({ length: up }, (_, place) => host + place)
   const copies = nodes.map((name, place) => ({ name, place, state: 'up' as const, isNode, restarts: 0 }))
-  return completeAgent({ agentId: host, host, pid: 1, capacity: 1, nodes, copies, runsService: true })
+  return agentRecord({ agentId: host, host, nodes, copies, runsService: true })
 }
 
 function fleet(size: number | null, drained: string[], ...agents: ListedAgent[]): FleetState {
@@ -48,16 +48,4 @@ test('shares - a host with copies is not empty, although the leader sees no task
     plan: { agents: {}, empty: ['a', 'a0', 'b'] },
   }
   expect(['a', 'a0', 'b', 'c'].map(name => isEmpty(name, state))).toEqual([false, false, true, false])
-})
-
-test('agents - a record without copies gets a copy for each node, and its agent cannot restart them', () => {
-  const record = { host: 'a', pid: 1, capacity: 1, nodes: ['a0'] }
-  expect(completeAgent(record)).toEqual({
-    ...record,
-    copies: [{ name: 'a0', place: 0, state: 'up', isNode: true, restarts: 0 }],
-    furtherNodes: [],
-    runsService: false,
-    canRestart: false,
-  })
-  expect(completeAgent({ ...record, copies: [] })).toMatchObject({ copies: [], canRestart: true })
 })

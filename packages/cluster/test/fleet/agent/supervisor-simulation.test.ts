@@ -49,14 +49,14 @@ const failEverywhere = (world: World): void => void (world.hasDatabase = false)
 
 test.each<[string, WorldOptions, (world: World) => void, string]>([
   [
-    'the rules of 0.7.0 list a replica that never passes its check',
-    { hasOldReplicas: true },
+    'a replica that ignores verdicts is listed although it never passes its check',
+    { hasMuteReplicas: true },
     world => world.deploy('sick'),
     'invariant 1: the registry',
   ],
   [
-    'the rules of 0.7.0 route to a replica that fails the check of register',
-    { hasOldReplicas: true },
+    'a replica that reports nothing gets requests although it fails the check of register',
+    { hasMuteReplicas: true },
     world => (world.processes[0]!.fault = 'own'),
     'invariant 1: the port',
   ],

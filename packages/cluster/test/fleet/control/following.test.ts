@@ -4,6 +4,7 @@ import { FleetView } from '../../../src/fleet/control/fleet-view.ts'
 import { shareOf } from '../../../src/fleet/control/shares.ts'
 import { EMPTY_AFTER_MS, SHRINK_AFTER_MS } from '../../../src/fleet/control/sizing.ts'
 import { encodeAgentRecord } from '../../../src/fleet/records/agent-record.ts'
+import { agentRecord } from '../../support/agent-records.ts'
 import { decodePlan } from '../../../src/fleet/records/fleet-records.ts'
 import { layout, refusalOf, withApplications } from '../../support/applications.ts'
 import type { Application } from '../../support/pauses/hub/application.ts'
@@ -18,11 +19,7 @@ async function startAgent(world: HubWorld, handlers, program?: string) {
   const copies: { name: string; application: Application }[] = []
   const record = (): string =>
     encodeAgentRecord(
-      {
-        program,
-        ...{ host: 'agent', pid: 1, capacity: 1, nodes: copies.map(({ name }) => name) },
-        copies: copies.map(({ name }, place) => ({ name, place, state: 'up', isNode: true, restarts: 0 })),
-      },
+      agentRecord({ program, host: 'agent', nodes: copies.map(({ name }) => name) }),
       undefined,
     )
   let [share, launches, turn] = [0, 0, Promise.resolve()]
@@ -123,8 +120,7 @@ test('scale - without a hub, a surplus leader hands over, and ends after its tas
     const task = await first.queue.add('wait', null)
     await world.sleep(3_000)
     const nodes = [await second.work(handlers), leader].map(({ id }) => id.split('/')[0]!)
-    // An agent of 0.4.0 lists no copies.
-    const record = JSON.stringify({ host: 'agent', pid: 1, capacity: 1, nodes })
+    const record = JSON.stringify(agentRecord({ host: 'agent', nodes }))
     await second.zk.create(`${layout.agents}/agent`, record, { mode: 'ephemeral' })
     const later = async () => {
       await world.sleep(10_000)

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { completeAgent } from '../../../src/fleet/records/agent-record.ts'
+import { agentRecord } from '../../support/agent-records.ts'
 import { decodePlan } from '../../../src/fleet/records/fleet-records.ts'
 import type { BacklogSpec } from '../../../src/dispatch/backlog.ts'
 import { WorkerLoad } from '../../../src/dispatch/worker-load.ts'
@@ -12,7 +12,7 @@ function agent(agentId: string, count: number, more: Partial<ListedAgent> = {}):
   const nodes = Array.from({ length: count }, (_, place) => agentId + place)
   const isNode = more.onlyServes !== true
   const copies = nodes.map((name, place) => ({ name, place, state: 'up' as const, isNode, restarts: 0 }))
-  return { ...completeAgent({ agentId, host: agentId, pid: 1, capacity: 1, nodes, copies }), ...more }
+  return { ...agentRecord({ agentId, host: agentId, nodes, copies }), ...more }
 }
 
 test.each([

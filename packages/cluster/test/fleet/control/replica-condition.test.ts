@@ -11,6 +11,7 @@ function programWith(ready: number, ...copies: object[]) {
     program: 'web',
     host: 'a',
     health,
+    reports: {},
     copies: copies.map((copy, place) => ({ ...copy, place })),
   }
   return programsOf([agent], { target: null, drained: [] }, new Map())[0]!
@@ -37,6 +38,8 @@ function programOn(hosts: number, moreOf: (host: number) => object) {
     program: 'web',
     host: `h${host}`,
     copies: [],
+    health: { desired: 1, ready: 0, restarts: 0, failures: 0 },
+    reports: {},
     ...moreOf(host),
   }))
   return programsOf(agents, { target: null, drained: [] }, new Map())[0]!

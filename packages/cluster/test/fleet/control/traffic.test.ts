@@ -37,7 +37,7 @@ test('traffic - adds the rates and the histograms of all hosts', () => {
   ])
 })
 
-test('traffic - adds shed and unanswered requests beside the responses, also with an agent of 0.9.0', () => {
+test('traffic - adds shed and unanswered requests beside the responses, also with a host that sends no tally of them', () => {
   const full = { ...requests(0, 20), requests: { count: 180, failures: 160, shed: 120, unanswered: 40 } }
   const agents = agentsWith(full, requests(0, 20))
   expect([trafficOf(agents), trafficWarningOf(agents)]).toEqual([

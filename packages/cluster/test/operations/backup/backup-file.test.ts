@@ -18,8 +18,6 @@ const MOMENT = {
   missingHosts: [],
   damagedValues: 0,
   lostObjects: 0,
-  producers: 0,
-  hasOldNodes: false,
   gaps: { damage: [], externalValues: 0 },
 }
 const END = { type: 'end', format: 1, ...MOMENT }

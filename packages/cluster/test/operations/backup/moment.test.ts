@@ -3,13 +3,11 @@
 import { SimulatedDisk } from '@conclave/testing'
 import { expect, test } from 'vitest'
 import { BackupWriter } from '../../../src/operations/backup/backup-writer.ts'
-import { oldIdsIn, producersAfter } from '../../../src/operations/backup/old-ids.ts'
 import { saveJobs } from '../../../src/operations/backup/save-jobs.ts'
 import { QueueSaver } from '../../../src/operations/backup/save-queues.ts'
 import { schedulesAt } from '../../../src/operations/backup/save-schedules.ts'
 import { ZnodeCopier } from '../../../src/operations/backup/znode-copier.ts'
 import { decodeJobRecord, encodeJobRecord } from '../../../src/jobs/job-record.ts'
-import { numberAt } from '../../../src/base/znodes/counter.ts'
 import { SimulatedCoordination } from '../../support/simulated-coordination.ts'
 import { jobRecord, storeJob } from '../../support/stored-jobs.ts'
 
@@ -136,16 +134,6 @@ test.each([
     new Map(czxid === undefined ? [] : [['s', { data, stat: { czxid, mzxid, version } } as never]])
   const chosen = schedulesAt({ zxid: 10n, atMs: 0 }, reading('before', before), reading('after', after))
   expect(chosen && [...chosen.values()].map(({ data }) => data)).toEqual(expected)
-})
-
-test.each([
-  [{ producers: 7, hasOldNodes: false }, 3, 7],
-  [{ producers: 7, hasOldNodes: false }, 1e6, 2 ** 18],
-  [{ producers: 7, hasOldNodes: true }, 1e6, 1e6],
-  [{ lockToken: '50', nextNumber: numberAt(0) }, 3, 50],
-  [{ lockToken: '900000', nextNumber: numberAt(0) - 1 }, 3, 2 ** 18 + 10_000],
-])('restore - of %j over %i producers of release 0.3.0 goes on at %i', (moment, present, expected) => {
-  expect(producersAfter(oldIdsIn(moment as never), present)).toBe(expected)
 })
 
 test('backup - gives each znode its own data, also beyond the reads in flight', async () => {

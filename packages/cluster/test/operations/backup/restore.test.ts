@@ -197,15 +197,14 @@ test('restore - still needs force after another one has stalled before its first
     expect(await second).toMatch(/^CLUSTER_HAS_DATA: .* has jobs, which/)
   }))
 
-test('restore - raises fencing tokens above those of the saved servers, and the ids of release 0.3.0', () =>
+test('restore - raises fencing tokens above those of the saved servers', () =>
   withBackups(async ({ app, backUp, restore, editMoment }) => {
     await app.work((_, { fencingToken }) => Number(fencingToken))
     await (await app.queue.add('token')).result()
     await backUp()
     const nextNumber = 2 ** 50
-    editMoment({ nextNumber, lockToken: '5000000', hasOldNodes: true, producers: 7 })
+    editMoment({ nextNumber, lockToken: '5000000' })
     expect(await restore({ force: true })).toMatchObject({ lockTokens: 'raised' })
-    expect((await app.zk.exists(layout.queues.producers))!.version).toBe(10_007)
     expect(await (await app.queue.add('token')).result()).toBeGreaterThan(nextNumber)
   }))
 
@@ -237,21 +236,10 @@ test('restore - gives a new cluster on the embedded server its default store', (
     expect(await copy.cluster.store.get()).toMatchObject({ url: '/data/store', objects: { pages } })
   }))
 
-test('restore - of a cluster with a node of 0.3.0 moves its tickets forward, and creates no queues', () =>
-  withBackups(async ({ app: { cluster, queue, zk }, backUp, restore, editMoment }) => {
+test('restore - of a cluster without queues creates none', () =>
+  withBackups(async ({ app: { cluster, zk }, backUp, restore }) => {
     await cluster.submit('other', [1])
-    const old = { nodeId: 'old', pid: 1, endpoint: { host: 'old', port: 1 }, incarnation: 'i', entries: 0 }
-    await zk.ensurePath(layout.election)
-    await zk.create(`${layout.election}/old`, JSON.stringify({ ...old, runsQueues: true }), {
-      mode: 'ephemeral',
-    })
     await backUp()
     await restore({ force: true })
     expect(await zk.exists(layout.queues.root)).toBeNull()
-
-    await queue.add('repeat', 1)
-    await backUp()
-    editMoment({ nextNumber: 2 ** 49 })
-    await restore({ force: true })
-    expect(String((await zk.getData(layout.queues.head)).data)).toContain(`"nextTicket":${2 ** 49}`)
   }))

@@ -18,7 +18,6 @@ const directory = new ReplicaDirectory({
     ),
     agent(undefined, 'host-2', { name: 'copy-1f-0', place: 0 }),
     { ...agent(undefined, 'host-2', { name: 'node-plain', place: 0, pid: 30 }), runsService: false },
-    { host: 'agent-of-0.4.0', program: 'old' },
   ],
   workers: [
     { nodeId: 'node-further', host: 'host-2', pid: 11 },

@@ -4,7 +4,7 @@ import type { ServiceInstance } from '@conclave/discovery'
 import { LeaderElection } from '@conclave/recipes'
 import type { SimulatedProcess, SimulatedServer } from '@conclave/testing'
 import { DeathWatch } from '../../../src/base/death/death-watch.ts'
-import { CONCLAVE_VERSION } from '../../../src/base/members/version.ts'
+import { CONCLAVE_VERSION } from '@conclave/core'
 import type { UnstartedLink } from '../../../src/base/link/link.ts'
 import { WorkerLink } from '../../../src/base/link/worker-link.ts'
 import { Leader } from '../../../src/node/leader/leader.ts'
@@ -13,7 +13,8 @@ import type { FoldLimits } from '../../../src/queues/machine/queue-machine.ts'
 import { Assignments } from '../../../src/run/assignments.ts'
 import type { TaskRunner } from '../../../src/run/task-runner.ts'
 import type { ClusterLayout } from '../../../src/base/znodes/layout.ts'
-import { zxidTokens } from '../../../src/base/znodes/term-tokens.ts'
+import { momentOf } from '../../../src/base/link/moment.ts'
+import { zxidTokens } from '../zxid-tokens.ts'
 import { holdOffice, standIn, type Office } from '../../../src/base/znodes/office.ts'
 import type { Plan } from './flow-plan.ts'
 import type { MemoryStore } from '../memory-store.ts'
@@ -161,7 +162,6 @@ export class SimulatedNode {
         nodeId: this.id,
         pid: 0,
         endpoint: this.endpoint,
-        countsTokens: true,
         version: CONCLAVE_VERSION,
       })
       const lease = await new LeaderElection(zk, layout.election, { data }).campaign()
@@ -256,8 +256,7 @@ export class SimulatedNode {
       {
         onLeader: ({ fencingToken }) => ({
           incarnation: this.id,
-          runsQueues: true,
-          reportsStarts: true,
+          sentAt: momentOf(clock),
           slots: this.#slots,
           tasks: hasModules ? TASKS.map(name => `tasks#${name}`) : [],
           labels: this.#role.labels ?? [],

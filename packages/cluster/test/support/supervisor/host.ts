@@ -14,7 +14,7 @@ import {
 } from '../../../../supervisor/src/machines/supervisor-machine.ts'
 import { OFFLINE_DELAY_MS } from '../../../src/fleet/agent/offline-start.ts'
 import { decideOffline, type SavedPlan } from '../../../src/fleet/agent/saved-plan.ts'
-import { completeAgent } from '../../../src/fleet/records/agent-record.ts'
+import { agentRecord } from '../agent-records.ts'
 import { isCommitted } from '../../../src/fleet/records/restart-record.ts'
 import { releasesOf, restartIdAtStart } from '../../../src/fleet/control/releases.ts'
 import type { ListedAgent } from '../../../src/fleet/control/shares.ts'
@@ -154,7 +154,7 @@ export class Host {
     const views = this.#views
     const { name, world } = this
     const record = { host: name, pid: 1, capacity: 1, nodes: [], copies: views.describe(() => 0) }
-    return completeAgent({
+    return agentRecord({
       ...record,
       agentId: name,
       rollout: views.rollout,

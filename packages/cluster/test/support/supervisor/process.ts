@@ -84,7 +84,7 @@ export class SimulatedProcess {
   }
 
   get #verdict(): AgentVerdict | undefined {
-    return this.host.world.hasOldReplicas ? undefined : this.verdict
+    return this.host.world.hasMuteReplicas ? undefined : this.verdict
   }
 
   /** The rules of `Registration`. */
@@ -202,7 +202,7 @@ export class SimulatedProcess {
   }
 
   #reportAsNew(report: ReplicaReport): void {
-    if (!this.host.world.hasOldReplicas) this.#report(report)
+    if (!this.host.world.hasMuteReplicas) this.#report(report)
   }
 
   #report(report: ReplicaReport): void {

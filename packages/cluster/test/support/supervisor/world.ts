@@ -18,8 +18,8 @@ export const TRIAL_MS = 2_000
 
 export interface WorldOptions {
   readonly settings?: Partial<SupervisorSettings>
-  /** The replicas follow the rules of 0.7.0: they ignore verdicts, and report neither instances nor candidacies. */
-  readonly hasOldReplicas?: boolean
+  /** The replicas ignore verdicts, and report neither instances nor candidacies. */
+  readonly hasMuteReplicas?: boolean
   /** Changes an event on its way to a supervisor, or drops it. */
   readonly sabotage?: (event: SupervisorEvent) => SupervisorEvent | undefined
   /** Each host gets ten requests and runs one task per second. */
@@ -51,7 +51,7 @@ export class World {
   readonly traffic = new Traffic(this)
   hasDatabase = true
   /** The option takes effect after the first start, in which those rules would already break an invariant. */
-  hasOldReplicas = false
+  hasMuteReplicas = false
   /** The restart whose request exists. */
   request: Restart | undefined
   record: RestartRecord = { hosts: [] }
@@ -70,7 +70,7 @@ export class World {
     this.hosts = ['a', 'b', 'c'].map(name => new Host(this, name))
     this.run(5_000)
     if (options.hasTraffic) this.traffic.start()
-    this.hasOldReplicas = options.hasOldReplicas === true
+    this.hasMuteReplicas = options.hasMuteReplicas === true
   }
 
   get processes(): readonly SimulatedProcess[] {

@@ -1,5 +1,5 @@
 // A task keeps its context as `TRACEPARENT;tracestate=…;baggage=…;batch`, whichever propagator the program has registered. Each part
-// may be missing. The release 0.4.0 reads only the first part and the last.
+// may be missing.
 
 import { unescape } from 'node:querystring'
 import {

@@ -4,6 +4,7 @@
 import { isMainThread } from 'node:worker_threads'
 import { deferred, type Deferred } from '../../deferred.ts'
 import { isRecord } from '../../json.ts'
+import { CONCLAVE_VERSION } from '../../release.ts'
 import { nodeClock } from '../node-clock.ts'
 import { exitCodeOf } from '../stop-signal.ts'
 import type { AgentNotice, AgentVerdict, HandOverNotice, ReplicaReport } from './agent-messages.ts'
@@ -12,13 +13,13 @@ import { connectSealed, listenSealed, type SealedPeer } from './sealed-lines.ts'
 /** Contains the port and the key of the link. @internal */
 export const AGENT_LINK_VARIABLE = 'CONCLAVE_AGENT_LINK'
 
-/** Announces that the agent sends verdicts. It is a separate variable, because old replicas parse the link's strictly. @internal */
+/** Announces that the agent sends verdicts. 0.10.0 replicas wait for a verdict only if it is set. @internal */
 export const AGENT_VERDICTS_VARIABLE = 'CONCLAVE_AGENT_VERDICTS'
 
 /** The interval of a replica's heartbeats. @internal */
 export const ALIVE_MS = 2_000
 
-/** An agent answers at once, unless it is frozen or an old agent has inherited the variable. */
+/** An agent answers at once, unless it is frozen. */
 const FIRST_VERDICT_TIMEOUT_MS = 3_000
 
 /** Returns a variable that an agent has set for this process. @internal */
@@ -41,7 +42,7 @@ export const reportToAgent: (report: ReplicaReport) => void = sendToAgent
 let verdict: AgentVerdict | undefined
 let firstVerdict: Deferred<void> | undefined
 
-/** Returns `undefined` without an agent, under an agent up to 0.7.0, and before `awaitAgentVerdict` has resolved. @internal */
+/** Returns `undefined` without an agent, and before `awaitAgentVerdict` has resolved. @internal */
 export function agentVerdict(): AgentVerdict | undefined {
   return verdict
 }
@@ -91,7 +92,7 @@ function openLink(): typeof link {
   // Without the link, the sessions of this process end by their timeout, and the process judges its health alone.
   peer.socket.on('close', () => setVerdict(undefined)).unref()
   const showLife = (): void => {
-    peer.send({ type: 'alive' })
+    peer.send({ type: 'alive', release: CONCLAVE_VERSION })
     if (peer.socket.writable) nodeClock.setTimer(ALIVE_MS, showLife, { unref: true })
   }
   if (isMainThread) showLife()
@@ -135,7 +136,8 @@ export async function acceptAgentLinks(handler: AgentLinkHandler): Promise<Agent
   const subscribers = new Set<SealedPeer>()
   let asked: SealedPeer | undefined
   let published: AgentVerdict | undefined
-  const notify = (peer: SealedPeer, notice: AgentNotice): void => peer.send(notice)
+  const notify = (peer: SealedPeer, notice: AgentNotice): void =>
+    peer.send({ ...notice, release: CONCLAVE_VERSION })
   const port = await listenSealed({
     onMessage(message, peer) {
       if (typeOf(message) === 'alive') processes.add(peer)

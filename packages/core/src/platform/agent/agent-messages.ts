@@ -48,8 +48,8 @@ export interface ShardsReport {
   readonly version: number
   /** How many shards the replica should own. */
   readonly assigned: number
-  /** How many of these shards have loaded. 0.8.0 omits it. */
-  readonly served?: number | undefined
+  /** How many of these shards have loaded. */
+  readonly served: number
   /** Whether one of these shards has neither loaded nor failed yet, or any shard still waits for its assignment. */
   readonly isLoading: boolean
   readonly areAllFailing: boolean
@@ -86,7 +86,7 @@ export type ReplicaReport =
   | SessionReport
   /** The session has ended, or belongs to another process now. */
   | { readonly type: 'released'; readonly sessionId: string }
-  /** A node starts. The replica is not up before the node has reported its role. Nodes up to 0.8.0 count no attempts. */
+  /** A node starts. The replica is not up before the node has reported its role. 0.10.0 agents read `countsAttempts`. */
   | { readonly type: 'joining'; readonly cluster: string; readonly countsAttempts?: true }
   | AttemptsReport
   | {
@@ -116,8 +116,8 @@ export type ReplicaReport =
   | { readonly type: 'shardsEnded'; readonly path: string; readonly error?: string | undefined }
   /** The program expects its event loop to be blocked for up to this time. */
   | { readonly type: 'mayBlock'; readonly forMs: number }
-  /** The sender's event loop is running. Sent every `ALIVE_MS`. */
-  | { readonly type: 'alive' }
+  /** The sender's event loop is running. Sent first, and then every `ALIVE_MS`. 0.10.0 names no `release`. */
+  | { readonly type: 'alive'; readonly release?: string }
   /** The node can never work as it was started. It exits with code 2 right after this message. */
   | { readonly type: 'unusable'; readonly message: string }
   /** The sender asks for the present verdict, and for each later one. */
@@ -155,11 +155,11 @@ export interface HandOverNotice {
   readonly type: 'handOver'
   readonly election: string
   readonly to: string
-  /** The agent waits for as long as shards keep loading. 0.8.0 omits it, and has a fixed deadline. */
+  /** The agent waits for as long as shards keep loading. 0.10.0 replicas read this. */
   readonly awaitsProgress?: true | undefined
 }
 
-/** What an agent tells a replica. @internal */
+/** What an agent tells a replica. On the link, each notice also names the agent's `release`. @internal */
 export type AgentNotice =
   /** Stands in for SIGTERM on Windows. */
   { readonly type: 'stop' } | { readonly type: 'verdict'; readonly verdict: AgentVerdict } | HandOverNotice

@@ -12,7 +12,7 @@ import { verdictOf, type Verdict } from './verdict.ts'
 
 export const UNFINISHED = '.tmp'
 
-/** docs/reference/rules/formats.md lists the versions. Releases up to 0.5.0 neither write nor read this one. */
+/** docs/reference/rules/formats.md lists the versions. Lock files up to 0.5.0 name none. */
 export const LOCK_FORMAT = 1
 
 /** The name of the lock that guards the data. A folder can have further locks with other names. */
@@ -22,10 +22,10 @@ export const DATA_LOCK = 'lock'
 export interface LockFileRecord extends ProcessIdentity {
   readonly id: string
   readonly startedAt: string
-  /** Absent up to 0.4.0. */
+  /** Absent in lock files up to 0.4.0. */
   readonly site?: Site
   readonly kernelLock?: Exclude<KernelLockKind, 'pipe'> | undefined
-  /** The lock of Windows. 0.5.0 knows only the other kinds, and goes by the pid there. */
+  /** The lock of Windows. */
   readonly hasPipe?: boolean
 }
 
@@ -39,7 +39,7 @@ export function lockPrefix(name: string): string {
   return `conclave-server.${name}.`
 }
 
-/** Releases up to 0.4.0 fail on a socket with the prefix of lock files. The name is short, as socket paths must be. */
+/** A socket must not have the prefix of lock files. The name is short, as socket paths must be. */
 export function socketPath(folder: string, id: string): string {
   return resolve(folder, `conclave-server.${id.slice(-12)}`)
 }

@@ -33,7 +33,7 @@ export interface FilePlan {
   readonly apps: readonly { readonly name: string; readonly instances: number; readonly isKept: boolean }[]
   /** The apps that have left the file. */
   readonly removed: readonly string[]
-  /** Whether the agent has `rollBack`. 0.9.0 agents lack it. */
+  /** 0.10.0 commands read this. Without it, the agent is too old. */
   readonly canRollBack?: true
   readonly warnings: readonly string[]
 }

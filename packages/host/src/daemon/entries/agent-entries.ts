@@ -17,7 +17,7 @@ export interface AgentEntry {
   readonly programs: readonly string[]
   /** The value of `--name` beside an ecosystem file. */
   readonly alias?: string | undefined
-  /** Its ecosystem file, with its links unresolved. Absent up to 0.8.0. */
+  /** Its ecosystem file, with its links unresolved. Absent if it has none. */
   readonly file?: string | undefined
   /** The folder in which `up` runs, and then those of its file and its apps. Their links are unresolved. */
   readonly folders: readonly string[]

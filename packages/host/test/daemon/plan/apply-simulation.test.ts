@@ -90,7 +90,7 @@ function randomCommand(random: Random): Command {
     prunes: random.float() < 0.7,
     from: choose(random, ['this host', 'this host', 'all hosts', 'another host'] as const),
     vanishes: choose(random, [0, 0, 0.1]),
-    isOld: random.float() < 0.3,
+    skipsRollBack: random.float() < 0.3,
   }
 }
 

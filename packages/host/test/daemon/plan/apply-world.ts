@@ -39,8 +39,8 @@ export interface Command {
   readonly from: 'this host' | 'all hosts' | 'another host'
   /** The chance to vanish at each step. */
   readonly vanishes?: number
-  /** A 0.9.0 command never calls `rollBack`. */
-  readonly isOld?: boolean
+  /** The command ends before it calls `rollBack`. */
+  readonly skipsRollBack?: boolean
 }
 
 export type Result = 'passed' | 'failed' | 'vanished'
@@ -149,7 +149,7 @@ export class World {
       isGood &&= yield* this.#restart(app, command)
     if (isGood) this.#finishId = this.#lastId + 1
     isGood &&= hasPassed(yield* this.#call({ type: 'finish', caller }))
-    if (!isGood && !command.isOld) yield* this.#call({ type: 'rollBack', caller })
+    if (!isGood && !command.skipsRollBack) yield* this.#call({ type: 'rollBack', caller })
     return isGood ? 'passed' : 'failed'
   }
 

@@ -13,6 +13,7 @@ import type {
   PoolIntroduction,
   WorkerMessage,
 } from '../../../base/link/messages.ts'
+import { welcomeOf } from '../../../base/link/messages.ts'
 import { LeaseState } from '../../../run/permit/lease-state.ts'
 import { processMs } from '../../../run/permit/thread-permit.ts'
 import { ROW_CELLS, type SharedState } from './shared-state.ts'
@@ -134,7 +135,7 @@ export class Deputy {
         onClose: () => link.destroy(),
       })
     const paused = pools.map(({ begun: _begun, ...pool }) => ({ ...pool, isPaused: true }))
-    link.send({ ...introduction, type: 'welcome', pools: paused } satisfies GreetingAnswer)
+    link.send(welcomeOf({ ...introduction, pools: paused }))
     for (const { name, begun } of pools)
       if (begun.length > 0) link.send({ pool: name, type: 'begun', items: begun } satisfies WorkerMessage)
   }

@@ -37,7 +37,6 @@ export class Remover {
   async removeTask(first: TaskId, by: string): Promise<boolean> {
     const { machine, ledger, archive, cold } = this.#parts
     const { tasks, shelves } = ledger
-    machine.removals.assertAllowed()
     const ids: TaskId[] = []
     let queue: string | undefined
     for (let id = first; ;) {
@@ -68,7 +67,6 @@ export class Remover {
 
   async removeOutcomes({ queue, filter, from, by }: RemoveOutcomesRequest): Promise<RemovedOutcomes> {
     const { machine, objects, searches } = this.#parts
-    machine.removals.assertAllowed()
     if (this.isBusy) {
       const reason = objects.trouble ?? objects.obstacle
       const error =

@@ -63,8 +63,7 @@ export class Trimmer {
     if (this.#marks.get(queue) === mark) return true
     const { settings } = queue
     // Somebody may raise a limit during the search.
-    const mayGoOn = (): boolean =>
-      queue.settings === settings && !this.#remover.isBusy && !this.#parts.ledger.mustKeepFormat1
+    const mayGoOn = (): boolean => queue.settings === settings && !this.#remover.isBusy
     try {
       if (!mayGoOn()) return false
       if (maxDeadLetters !== undefined && !(await this.#trimDeadLetters(name, maxDeadLetters, mayGoOn)))

@@ -44,8 +44,6 @@ export class Archivist {
   #finished = deferred()
   #wakeTimer: Timer | undefined
   #foldTimer: Timer | undefined
-  /** Set if the outcomes in the store do not all fit on the servers. */
-  #cannotRecall = false
 
   constructor(options: ArchivistOptions) {
     const { ledger, archive, objects, clock, now, signal } = options
@@ -69,7 +67,10 @@ export class Archivist {
   advance(): void {
     const { objects, clock, now, signal } = this.#options
     if (signal.aborted) return
-    for (const work of this.#machine.takeWork({ isOpen: objects.isOpen, isClosing: this.#mustReturn }, now()))
+    for (const work of this.#machine.takeWork(
+      { isOpen: objects.isOpen, isClosing: objects.isClosing },
+      now(),
+    ))
       this.#run(async () => {
         await this.#perform(work)
         this.#machine.finish(work)
@@ -203,14 +204,8 @@ export class Archivist {
     return this.#options.ledger.archive.amendments.horizonAt(this.#options.now())
   }
 
-  /** Format version 1 cannot describe outcomes in the store. */
-  get #mustReturn(): boolean {
-    const { ledger, objects } = this.#options
-    return objects.isClosing || (ledger.mustKeepFormat1 && !objects.isOpen && !this.#cannotRecall)
-  }
-
   async #return(volumes: readonly Volume[]): Promise<void> {
-    const { ledger, archive, limits } = this.#options
+    const { ledger, archive, objects, limits } = this.#options
     const sources = await this.#open(volumes)
     const bundles = sources
       .flatMap(({ volume, contents }) => contents.bundles.map(bundle => ({ volume, bundle })))
@@ -218,17 +213,13 @@ export class Archivist {
       .sort((a, b) => b.bundle.lastMs - a.bundle.lastMs)
     let { bytes, pages: count } = roomForOutcomes(ledger, limits?.capacity ?? CAPACITY)
     const pages: LoosePage[] = []
-    let isReadable = sources.length === volumes.length
     for (const { volume, bundle } of bundles) {
       if (bytes < 0 || count < 0) break
       const found = await this.#reader.bundle(volume, bundle)
-      isReadable &&= found !== undefined
       for (const page of (found ?? []).toReversed())
         if ((bytes -= page.data.length) >= 0 && --count >= 0) pages.push(page)
     }
-    // Only `store off` may give up outcomes.
-    this.#cannotRecall = !isReadable || bytes < 0 || count < 0
-    if (!this.#mustReturn || !this.#machine.isCurrent(volumes)) return
+    if (!objects.isClosing || !this.#machine.isCurrent(volumes)) return
     archive.addPages(this.#machine.returned(volumes, pages))
     this.#free([...new Set([...namesOf(sources), ...volumes.flatMap(({ contents }) => contents)])])
   }

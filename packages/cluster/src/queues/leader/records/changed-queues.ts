@@ -68,7 +68,7 @@ export class NoteWriter {
 
 /**
  * Returns the queues that a commit may have changed, or without an `index` all commits of its generation.
- * Returns `undefined` if the notes do not tell. Leaders of release 0.3.0 write none.
+ * Returns `undefined` if the notes do not tell. Data of 0.3.0 have none.
  */
 export async function queuesChangedBy(
   reader: RecordReader,

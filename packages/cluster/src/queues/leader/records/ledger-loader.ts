@@ -12,7 +12,7 @@ import { decodeRecords } from '../../ledger/records.ts'
 import { restorePage } from '../../ledger/task-page.ts'
 import { CorruptQueueError } from '../../model/errors.ts'
 import { LOST } from '../../model/lost.ts'
-import { decodeLines, hasFirstFormat } from '../../model/stored-lines.ts'
+import { decodeLines } from '../../model/stored-lines.ts'
 import { parseNoteName, queuesChangedBy } from './changed-queues.ts'
 import {
   countOf,
@@ -236,12 +236,9 @@ class LedgerLoader {
         position.commits++
         position.bytes += data.length
         const { header, lines } = decodeLines<{ readonly ticket?: number }>(data, path)
-        const { format } = this.#ledger
         this.#salvage?.resume(header.ticket)
         const target = this.#salvage ?? this.#ledger
         for (const [record, text] of decodeRecords(lines)) target.apply(record, text)
-        // Whether an own id has needed version 2 depends on the nodes of that time.
-        if (hasFirstFormat(data)) this.#ledger.format = format
       })
       if (problem !== undefined) await this.#loseCommits(problem, generation, at)
       at++

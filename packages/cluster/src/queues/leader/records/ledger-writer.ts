@@ -74,17 +74,9 @@ export class LedgerWriter {
   }
 
   /** Resolves to the zxid of the commit, if it needs one. */
-  async commit({
-    format,
-    generation,
-    index,
-    lines,
-    ticket,
-    queues,
-    needsZxid,
-  }: Commit): Promise<bigint | undefined> {
+  async commit({ generation, index, lines, ticket, queues, needsZxid }: Commit): Promise<bigint | undefined> {
     const path = this.#layout.commit(generation, index)
-    let data = encodeLines(format === undefined ? { ticket } : { format, ticket }, lines)
+    let data = encodeLines({ ticket }, lines)
     this.#generations.set(generation, index + 1)
     if (data.length > MAX_RECORD_BYTES) data = await this.#writeParts(data, ownerOfGeneration(generation))
     const ops = index > 0 ? [] : this.#beginGeneration(generation)

@@ -1,7 +1,7 @@
 import { encodeHeader, splitHeader } from '../../model/stored-lines.ts'
 
 const PART_BYTES = 512 * 1024
-/** Older leaders must not take the list of parts for the record. */
+/** Readers recognize a stub by its first bytes, so this version never changes. */
 const STUB_FORMAT = 2
 const STUB_START = Buffer.from(`{"format":${STUB_FORMAT},"split":`)
 

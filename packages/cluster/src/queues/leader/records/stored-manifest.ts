@@ -13,15 +13,14 @@ const PARTS_AHEAD = 8
 
 /** The header of a head. */
 export interface Head {
-  readonly format?: number
   readonly parts: readonly string[]
-  /** The checksum of the whole manifest. This field and the next are absent in release 0.3.0. */
+  /** The checksum of the whole manifest. This field and the next are absent in data of 0.3.0. */
   readonly manifestCrc?: number
   readonly spare?: string
 }
 
 /** Write the parts first. Then write both heads in one transaction, so that the spare is never ahead. */
-export function encodeManifest({ format, generation, manifest }: Fold): {
+export function encodeManifest({ generation, manifest }: Fold): {
   readonly head: Buffer
   readonly spare: Part
   readonly parts: readonly Part[]
@@ -35,12 +34,7 @@ export function encodeManifest({ format, generation, manifest }: Fold): {
       names.push(`${prefix}-${names.length}`)
       parts.push({ name: names.at(-1)!, data: bytes.subarray(at, at + BATCH_BYTES) })
     }
-    const head: Head = {
-      ...(format !== undefined && { format }),
-      parts: names,
-      manifestCrc: crc32(bytes),
-      spare,
-    }
+    const head: Head = { parts: names, manifestCrc: crc32(bytes), spare }
     return encodeBody(head, bytes.subarray(0, BATCH_BYTES))
   }
   return { head: encode(`manifest-${generation}`), spare: { name: spare, data: encode(spare) }, parts }
@@ -65,7 +59,7 @@ export async function joinManifest(
   return { head, parse: () => JSON.parse(whole.toString()) as Manifest }
 }
 
-/** A crash can leave several spares. A leader of 0.3.0 leaves none, as it deletes them before a fold. */
+/** A crash can leave several spares. Data of 0.3.0 have none. */
 export function newestSpare(pageNames: readonly string[]): string | undefined {
   const generations = pageNames.flatMap(name => /^spare-(\d+)$/.exec(name)?.[1] ?? []).map(Number)
   return generations.length === 0 ? undefined : `spare-${Math.max(...generations)}`

@@ -109,7 +109,6 @@ export interface KindEntry {
 /** The catalogue as plain data. */
 export interface StoredCatalogue {
   readonly holds?: readonly [queue: string, key: string, untilMs: number][]
-  /** Releases before 0.5.0 ignore these two. */
   readonly periodChanges?: readonly (readonly [queue: string, changes: PeriodChanges])[]
   readonly starts?: readonly (readonly [queue: string, starts: StoredStarts])[]
   readonly nextKind: number

@@ -58,7 +58,7 @@ export interface OutcomePage {
   readonly expiresAtMs: number
   /** Absent if queues share the page. */
   readonly queue?: string | undefined
-  /** Absent in release 0.3.0. */
+  /** Absent in data of 0.3.0. */
   readonly ids?: IdRanges | undefined
   /** Only for an amended page: the number of the original, which tells its age. */
   readonly firstNumber?: number | undefined

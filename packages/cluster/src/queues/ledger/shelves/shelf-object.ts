@@ -27,7 +27,7 @@ export class ShelfObject {
   static encode(tasks: TaskTable, rows: readonly Row[]): Buffer {
     const sizes = rows.map(row => tasks.inputBytesOf(row))
     const inputs = rows.map(row => tasks.inputOf(row))
-    return encodeLines({ format: 2, ...columnsOf(tasks, rows, sizes) }, inputs)
+    return encodeLines(columnsOf(tasks, rows, sizes), inputs)
   }
 
   /** The columns as JSON. */

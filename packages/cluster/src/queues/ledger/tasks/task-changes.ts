@@ -1,4 +1,4 @@
-// Applies the records `change` and `rewind`. Both need format version 2.
+// Applies the records `change` and `rewind`.
 
 import type { RunOptions } from '../../../base/tasks/step-request.ts'
 import { decodeReference, isReference } from '../../../storage/values/value-reference.ts'

@@ -46,8 +46,7 @@ export function idsOf({ ids }: TaskColumns): TaskId[] {
 
 /**
  * Returns the order key that a task was added with. A debounced task without an order key stores its debounce
- * key there, because releases before 0.5.0 need that copy to run such tasks one at a time. A retry under
- * those releases drops the debounce key, and the copy then counts as an order key.
+ * key there. In data before 0.5.0, a retry has dropped the debounce key, and the copy then counts as an order key.
  */
 export function decodeOrderKey(
   stored: string | null | undefined,

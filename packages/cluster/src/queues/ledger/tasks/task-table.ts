@@ -44,7 +44,7 @@ export interface Details extends OwnPeriods {
   firstPlace?: Ticket | undefined
   /** A later task with this dead letter's debounce key, which has succeeded. */
   successorId?: TaskId | undefined
-  /** The option `id`. See `Ledger.mustKeepFormat1`. */
+  /** The option `id`. */
   ownId?: string | undefined
   /** Only in a remembered row: when the outcome of its task expires. */
   ownIdUntilMs?: number | undefined
@@ -83,13 +83,12 @@ export interface Details extends OwnPeriods {
   firstId?: TaskId | undefined
   /** `remembered`: the row holds only an ended task's `dedupKey` and `ownId`, or a `firstId`. */
   state?: 'dead' | 'remembered' | 'shelved' | undefined
-  /** Only in the state `shelved`: the row stands for the tasks of a `Shelf`. It needs format version 2. */
+  /** Only in the state `shelved`: the row stands for the tasks of a `Shelf`. */
   shelf?: ShelfSummary | undefined
   /**
    * A deferred command, which waits for a shelf. Releases have stored this field, so its name must stay. An
    * `add` is a task that may prove to be a duplicate, and certainly is one if it has `firstId`. Any other
-   * command is a remembered row, whose input is the command's value. Its shelf already needs format version
-   * 2.
+   * command is a remembered row, whose input is the command's value.
    */
   errand?: { readonly type: 'add'; readonly firstId?: TaskId | undefined } | TaskCommand | undefined
   endedAtMs?: number | undefined

@@ -131,9 +131,7 @@ export class Departures {
       const rewrite = leaving.length < rows.length && {
         rewriteAtMs: Math.floor(state.ports.now()) + REWRITE_MS,
       }
-      // A shelf needs format version 2, which may have become forbidden during the write.
-      if (leaving.length > 0 && !state.ledger.mustKeepFormat1)
-        shelve(state, leaving, { object, state: departure.state, ...rewrite })
+      if (leaving.length > 0) shelve(state, leaving, { object, state: departure.state, ...rewrite })
       else state.effects.push({ type: 'removeObjects', names: [object] })
       this.#writes--
       this.#hasShelved = true

@@ -83,15 +83,6 @@ export class Shelving {
     return this.#returning.size + this.loans.reads > 0 || this.#departures.isMoving || isIndexing
   }
 
-  /**
-   * When the store closes or a node needs format version 1, shelves return until the ledger has this fill.
-   * That node may have joined by mistake, so half of the room stays free for adds.
-   */
-  get #returnFill(): number {
-    if (this.#store.isClosing) return 1
-    return this.#state.ledger.mustKeepFormat1 ? 1 / 2 : 0
-  }
-
   get wakeAtMs(): number {
     if (this.#state.ready.shelfWaits.isIndexing) return 0
     return Math.min(this.#mayShelve ? this.#departures.wakeAtMs : Infinity, this.loans.wakeAtMs)
@@ -102,10 +93,8 @@ export class Shelving {
     const { loans } = this.#state.tasks
     if (loans.size === 0) return Infinity
     if (this.returnedBytes >= this.#limits.ledgerBytes) return 0
-    // Format version 1 cannot describe a lent input.
-    const lendMs = this.#state.ledger.mustKeepFormat1 ? 0 : 2 * LOAN_MS
     let atMs = Infinity
-    for (const loan of loans.values()) if (!loan.isUnread) atMs = Math.min(atMs, loan.atMs + lendMs)
+    for (const loan of loans.values()) if (!loan.isUnread) atMs = Math.min(atMs, loan.atMs + 2 * LOAN_MS)
     return atMs
   }
 
@@ -134,10 +123,10 @@ export class Shelving {
 
   /** Whether `pick` may take tasks off the shelf. If not, the shelf must return. */
   mayPick(shelf: Shelf): boolean {
-    const { ledger, deferred, load } = this.#state
+    const { deferred, load } = this.#state
     const troubled = [this.#returning, this.#unreadable, this.#asked, this.#problems, this.#demand.urgent]
     if (troubled.some(shelves => shelves.has(shelf)) || deferred.waitFor(shelf)) return false
-    return !ledger.mustKeepFormat1 && !load.isCongested && (this.#described.get(shelf) ?? 0) < MAX_DESCRIBED
+    return !load.isCongested && (this.#described.get(shelf) ?? 0) < MAX_DESCRIBED
   }
 
   /** See `picking.ts`. */
@@ -186,7 +175,6 @@ export class Shelving {
   }
 
   get #mayShelve(): boolean {
-    if (this.#state.ledger.mustKeepFormat1) return false
     return this.#store.isOpen && !this.#store.isClosing && !this.#state.ready.shelfWaits.isIndexing
   }
 
@@ -220,7 +208,7 @@ export class Shelving {
         : undefined) ??
       this.#demand.next(this.#returning, isBusy) ??
       (this.#mayGrow ? firstOf(this.#demand.urgent) : undefined) ??
-      (load.fill < this.#returnFill ? firstOf(ledger.shelves.values()) : undefined)
+      (this.#store.isClosing && load.fill < 1 ? firstOf(ledger.shelves.values()) : undefined)
     )
   }
 

@@ -7,7 +7,6 @@ import type { Journal } from '../../ledger/tasks/journal.ts'
 import type { AdmissionState } from '../../state/queue-state.ts'
 import { noteAction } from '../tasks/actions.ts'
 import { releaseJobs } from '../journals/child-jobs.ts'
-import { failTask } from '../tasks/endings.ts'
 
 /** Ends an attempt, and lets its task begin with a new input and an empty journal. Only the events that it has not read stay. */
 export function restartTask(
@@ -20,13 +19,7 @@ export function restartTask(
   const id = tasks.ids[row]!
   const isRead = new Set(read)
   const entries = tasks.details[row]?.journal?.entries ?? []
-  const reason = state.format.whyNotFormat2
   log.beginGroup()
-  // A task that has restarted before needs format version 2 anyway.
-  if (reason !== undefined && tasks.details[row]?.epoch === undefined) {
-    const error = { name: 'UsageError', code: 'USAGE', message: `a task cannot restart ${reason}` }
-    return failTask(state, row, { error: JSON.stringify(error), workerId, cause: 'final' })
-  }
   noteAction(state, row, { action: 'restart' })
   state.running.release(row, workerId)
   log.write(['rewind', id, { unread: eventsAmong(entries.filter(({ name }) => !isRead.has(name))) }])

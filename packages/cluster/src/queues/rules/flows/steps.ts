@@ -153,14 +153,6 @@ function limitOf(state: AdmissionState, row: Row, request: StepRequest): TaskErr
     code,
     message: `'${request.name}' cannot be recorded: ${reason}`,
   })
-  const reason = state.format.whyNotFormat2
-  const opensStep = request.kind === 'step' && request.retry !== undefined
-  if (reason !== undefined && opensStep && findEntry(journal, request.name) === undefined)
-    return refusal(
-      'UsageError',
-      'USAGE',
-      `it has failed, and a step cannot have attempts of its own ${reason}`,
-    )
   if (entries.length >= MAX_JOURNAL_ENTRIES && findEntry(journal, request.name) === undefined)
     return refusal('JournalLimitError', 'JOURNAL_LIMIT', ENTRIES_LIMIT)
   const valueBytes = request.kind === 'step' ? storedBytes(request.value) : 0
@@ -197,10 +189,8 @@ function record(state: AdmissionState, row: Row, request: StepRequest): void {
       const wait = { dueAtMs: startedAtMs + Math.ceil(request.timeoutMs), isAhead: request.isAhead }
       const holder = holderAmong(journal, request.losers)
       if (holder === undefined) return void begin(wait)
-      // A `begin` record would take an unread event before the holder's older event. A `put` avoids that, but
-      // it needs format version 2.
+      // A `begin` record would take an unread event before the holder's older event. A `put` avoids that.
       const hasUnread = journal!.early.some(([event]) => event === request.event)
-      if (hasUnread && state.format.whyNotFormat2 !== undefined) return void begin(wait)
       begin(wait, hasUnread ? 'put' : 'begin')
       return passEventOn(state, row, holder, name)
     }

@@ -11,7 +11,6 @@ import { NONE, type Row } from '../../ledger/structures/columns.ts'
 import type { Details } from '../../ledger/tasks/task-table.ts'
 import {
   isCommand,
-  withActor,
   refusedAdds,
   type Command,
   type Frame,
@@ -184,12 +183,6 @@ function admit(
 ): ItemStatus | undefined {
   const { id, kind, placing, atMs } = task
   const isForced = task.inboxAtMs !== undefined
-  if (placing?.ownId !== undefined && !isForced && state.format.whyNotFormat2 !== undefined)
-    return [index, 'full', `own ids cannot be used ${state.format.whyNotFormat2}`, 'ownIds']
-  if (hasDeadline(placing) && !isForced && state.format.whyNotFormat3 !== undefined) {
-    const reason = `expiresInMs and expiresAt cannot be used ${state.format.whyNotFormat3}`
-    return [index, 'full', reason, 'deadlines']
-  }
   const first = placing && finder.originalOf(task)
   if (typeof first === 'object') {
     const reason = first.refusal ?? (isForced ? undefined : whyFull(state.load, kind.queue))
@@ -234,16 +227,14 @@ function applyCommand(
   if (command.type === 'configure') {
     const problem = isForced
       ? undefined
-      : (queueProblem(state, command.queue) ??
-        leaseProblem(state, command.changes) ??
-        formatProblem(state, command.changes))
+      : (queueProblem(state, command.queue) ?? leaseProblem(state, command.changes))
     if (problem !== undefined) return [[index, 'refused', problem]]
     const queue = state.ledger.catalogue.queue(command.queue)
     const { settings: before, periodChanges } = queue
     const sinceMs = inboxAtMs ?? Math.floor(state.ports.now())
     state.log.write(['settings', queue.name, withChanges(queue.stored, command.changes), null, sinceMs])
     if (queue.periodChanges !== periodChanges) state.ready.moveExpiries(queue)
-    auditSettings(state, withActor(command))
+    auditSettings(state, { ...command, by: command.by ?? 'unknown' })
     state.ready.reconsider(queue)
     if (isStricter(queue.settings, before)) {
       const backlogIds = state.ready.kindsOf(queue).map(kind => kind.id)
@@ -274,11 +265,6 @@ function applyCommand(
     return [[index, 'refused', NO_ROOM, state.tasks.kinds[row]!.queue.name]]
   deliverEvent(state, row, [command.event, line], inboxAtMs)
   return []
-}
-
-function formatProblem({ format }: AdmissionState, { failureTask }: QueueChanges): string | undefined {
-  const reason = format.whyNotFormat3
-  return failureTask && reason ? `failure tasks cannot be used ${reason}` : undefined
 }
 
 /** No lease outlasts the seat of its worker. */

@@ -1,7 +1,6 @@
 import type { TaskId } from '../../../base/tasks/task-id.ts'
 import type { KindEntry } from '../../ledger/catalogue/catalogue.ts'
 import type { Row } from '../../ledger/structures/columns.ts'
-import { isRememberedId } from '../../ledger/ledger.ts'
 import type { Details } from '../../ledger/tasks/task-table.ts'
 import type { WaitState } from '../../state/queue-state.ts'
 import { noteAction } from './actions.ts'
@@ -16,8 +15,7 @@ export function expireTask(state: WaitState, row: Row): void {
   const { tasks, ledger, ports } = state
   const [id, kind] = [tasks.ids[row]!, tasks.kinds[row]!]
   const { firstId, dedupKey, dedupUntilMs = 0 } = tasks.details[row]!
-  const mustStay = ledger.mustKeepFormat1 && isRememberedId(tasks.details[row])
-  if (mustStay || (firstId !== undefined && ledger.has(firstId)))
+  if (firstId !== undefined && ledger.has(firstId))
     return state.ready.timers.set(row, ports.now() + DUPLICATE_CHECK_MS)
   removeTask(state, row)
   if (firstId !== undefined) state.log.write(['duplicate', id, kind.number, firstId])

@@ -54,9 +54,7 @@ export function endTask(
   if (remembered === NONE) return
   // A cancelled task frees its dedup key, because its work is still to do.
   const isFree =
-    details!.ownId === undefined
-      ? status === 'cancelled'
-      : tasks.dueAtMs[remembered]! <= state.ledger.atMs && !state.ledger.mustKeepFormat1
+    details!.ownId === undefined ? status === 'cancelled' : tasks.dueAtMs[remembered]! <= state.ledger.atMs
   if (isFree) log.write(['remove', id])
   else if (isLazy) state.ready.place(remembered, state.ledger.atMs)
   else state.unwritten.hold(remembered)

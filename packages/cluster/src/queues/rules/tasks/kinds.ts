@@ -2,33 +2,24 @@ import { DEFAULT_ATTEMPTS, hasOneAttempt } from '../../../base/tasks/retry-rules
 import type { RunOptions, TaskKind } from '../../../base/tasks/step-request.ts'
 import type { Catalogue, KindEntry } from '../../ledger/catalogue/catalogue.ts'
 import { kindIdOf } from '../../model/kind-id.ts'
-import { MAX_KINDS, MAX_QUEUES, MAX_VARIANTS, TOO_MANY_QUEUES, tooManyKinds } from '../../model/limits.ts'
+import { MAX_KINDS, MAX_QUEUES, MAX_VARIANTS, TOO_MANY_QUEUES, TOO_MANY_KINDS } from '../../model/limits.ts'
 import type { AdmissionState, LedgerState } from '../../state/queue-state.ts'
 
 /** Beyond these numbers, the leader forgets the kinds without tasks, and their totals. */
 const MANY_KINDS = MAX_KINDS / 2
 const MANY_QUEUES = MAX_QUEUES / 2
-/** While the leader prefers format version 1, it creates no mixed kind until it has this many kinds. */
-const CHEAP_KINDS = 1_000
 
 /**
  * Returns the kind under which the ledger keeps such a task. Each kind slows down every dispatch and fold. So
  * tasks with many different options, such as timestamps as priorities, share one mixed kind.
  */
 function storedKindOf(state: AdmissionState, given: TaskKind): TaskKind {
-  if (!mayMix(state)) return given
   const { catalogue } = state.ledger
   const { queue, task, needs, attempts, priority, timeoutMs, backoff } = given
   const isPlain = attempts === DEFAULT_ATTEMPTS && (priority ?? timeoutMs ?? backoff) === undefined
   if (isPlain || catalogue.variantsOf(given) < (catalogue.kinds.size < MANY_KINDS ? MAX_VARIANTS : 1))
     return given
   return { queue, task, needs, attempts: hasOneAttempt(given) ? 1 : DEFAULT_ATTEMPTS, isMixed: true }
-}
-
-/** A mixed kind needs format version 2. It is only an optimisation, so it must not lock out a reader of version 1. */
-function mayMix({ format: { whyNotFormat2, isReturning, prefersFormat1 }, ledger }: AdmissionState): boolean {
-  if (whyNotFormat2 !== undefined || isReturning) return false
-  return !prefersFormat1 || ledger.catalogue.kinds.size >= CHEAP_KINDS
 }
 
 /** Returns the entry for tasks with these options, if it exists. */
@@ -51,8 +42,7 @@ export function internKind(state: AdmissionState, given: TaskKind, isForced = fa
   if (known !== undefined) return known
   const { catalogue } = state.ledger
   const kind = storedKindOf(state, given)
-  if (!isForced && catalogue.kinds.size >= MAX_KINDS)
-    return tooManyKinds(mayMix(state) ? 'labels' : 'options')
+  if (!isForced && catalogue.kinds.size >= MAX_KINDS) return TOO_MANY_KINDS
   const problem = isForced ? undefined : queueProblem(state, kind.queue)
   if (problem !== undefined) return problem
   const number = catalogue.nextKind
