@@ -23,5 +23,5 @@ test('commands - locks passes znodes that it may not read', async ({ stage }) =>
   await new Lock(zk, '/report').acquire()
   const owner = await stage.connect({ cluster: 'other', auth: [{ scheme: 'digest', auth: 'ada:secret' }] })
   for (const name of 'abcdefg') await owner.zk.create(`/${name}`, '', { acl: CREATOR_ALL_ACL })
-  expect(await (await outputOf(stage.conclave('locks --json'))).includes('"/report"')).toEqual(true)
+  expect((await outputOf(stage.conclave('locks --json'))).includes('"/report"')).toEqual(true)
 })

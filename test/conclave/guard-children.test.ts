@@ -50,5 +50,5 @@ test('lock - leaves a child running while its program shuts down', async ({ stag
   await printed(guard, 'running')
   guard.signal('SIGTERM')
   await guard.ended
-  expect(await guard.stdout.trim()).toEqual('saved')
+  expect(guard.stdout.trim()).toEqual('saved')
 })

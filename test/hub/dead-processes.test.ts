@@ -16,7 +16,7 @@ test('dead process - a worker with one slot repeats only its running task', asyn
   stage.script(text)
   await queue.drained()
   expect(
-    await stage
+    stage
       .read('runs')
       .split(' ')
       .filter((number, at, all) => all.indexOf(number) < at),

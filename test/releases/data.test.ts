@@ -2,12 +2,23 @@
 
 import { join } from 'node:path'
 import { eventually } from '@conclave/testing'
-import * as conclave from 'conclave'
+import { connectCluster, cron, ServiceRegistry, ZooKeeper } from 'conclave'
+import { CREATOR_ALL_ACL } from 'conclave/client'
+import {
+  Barrier,
+  Config,
+  Counter,
+  LeaderElection,
+  Lock,
+  Partitioner,
+  readSchedule,
+  Schedule,
+  Semaphore,
+  SharedValue,
+} from 'conclave/recipes'
 import { describe, expect, test } from 'vitest'
 import { AUTH } from './data/writing.mjs'
 import { open, recordedSince } from './open-data.ts'
-
-const { connectCluster, ZooKeeper } = conclave
 
 const old = input => ({ input, by: 'the release' })
 const today = input => ({ input, by: 'today' })
@@ -136,7 +147,7 @@ describe.concurrent('cluster of a387db4 with auth', () => {
     await using stranger = await ZooKeeper.connect(data.connect, {
       auth: [{ scheme: 'digest', auth: 'a:b' }],
     })
-    await stranger.create(`${ROOT}/planted`, null, { acl: conclave.CREATOR_ALL_ACL })
+    await stranger.create(`${ROOT}/planted`, null, { acl: CREATOR_ALL_ACL })
     await expect(data.join('secured', { auth: AUTH })).rejects.toThrow(
       `${ROOT}/planted belongs to other identities`,
     )
@@ -195,7 +206,7 @@ describe.concurrent('additions of 3a6d54c', () => {
 
   test('configuration - keeps its value, its history and its local copy', async () => {
     await using data = await open('3a6d54c')
-    const config = new conclave.Config(data.zk, 'limits')
+    const config = new Config(data.zk, 'limits')
     expect(await config.get()).toMatchObject({ value: { max: 2 }, author: 'ann' })
     expect((await config.history()).map(({ value }) => value)).toEqual([{ max: 2 }, undefined, { max: 1 }])
     expect((await config.rollback()).value).toEqual({ max: 1 })
@@ -209,26 +220,26 @@ describe.concurrent('additions of 3a6d54c', () => {
   test('recipes and services - continue where they were', async () => {
     await using data = await open('3a6d54c')
     const { zk } = data
-    expect(await new conclave.Counter(zk, '/recipes/counter').add()).toBe(42n)
-    expect(await new conclave.Counter(zk, '/recipes/kazoo-counter', { format: 'kazoo' }).add()).toBe(42n)
-    expect(String((await new conclave.SharedValue(zk, '/recipes/value').get()).data)).toBe('red')
-    await expect(new conclave.Barrier(zk, '/recipes/barrier').wait({ timeoutMs: 50 })).rejects.toMatchObject({
+    expect(await new Counter(zk, '/recipes/counter').add()).toBe(42n)
+    expect(await new Counter(zk, '/recipes/kazoo-counter', { format: 'kazoo' }).add()).toBe(42n)
+    expect(String((await new SharedValue(zk, '/recipes/value').get()).data)).toBe('red')
+    await expect(new Barrier(zk, '/recipes/barrier').wait({ timeoutMs: 50 })).rejects.toMatchObject({
       code: 'TIMEOUT',
     })
     const lastToken = BigInt(await textOf(zk, '/recipes/last-token'))
     const leases = await Promise.all([
-      new conclave.Lock(zk, '/recipes/lock').acquire(),
-      new conclave.LeaderElection(zk, '/recipes/election').campaign(),
-      new conclave.Semaphore(zk, '/recipes/semaphore', { permits: 1 }).acquire(),
+      new Lock(zk, '/recipes/lock').acquire(),
+      new LeaderElection(zk, '/recipes/election').campaign(),
+      new Semaphore(zk, '/recipes/semaphore', { permits: 1 }).acquire(),
     ])
     for (const { fencingToken } of leases) expect(fencingToken).toBeGreaterThan(lastToken)
 
-    const interrupted = await conclave.readSchedule(zk, '/recipes/schedule')
+    const interrupted = await readSchedule(zk, '/recipes/schedule')
     expect(interrupted).toMatchObject({ state: 'running', attempt: 1 })
     const runs = []
     const run = ({ time, attempt }) => void runs.push([time.toISOString(), attempt])
-    await using schedule = new conclave.Schedule(zk, '/recipes/schedule', {
-      times: conclave.cron('* * * * * *'),
+    await using schedule = new Schedule(zk, '/recipes/schedule', {
+      times: cron('* * * * * *'),
       attempts: 2,
       run,
     })
@@ -237,7 +248,7 @@ describe.concurrent('additions of 3a6d54c', () => {
 
     const owned = new Set()
     const work = ({ partition }) => void owned.add(partition)
-    await using partitioner = new conclave.Partitioner(zk, '/recipes/partitions', {
+    await using partitioner = new Partitioner(zk, '/recipes/partitions', {
       partitions: 2,
       member: 'new',
       work,
@@ -245,7 +256,7 @@ describe.concurrent('additions of 3a6d54c', () => {
     await partitioner.start()
     await eventually(() => owned.size === 2)
 
-    const services = await new conclave.ServiceRegistry(zk, '/services').list('web')
+    const services = await new ServiceRegistry(zk, '/services').list('web')
     expect(services).toMatchObject([
       { id: 'fixed', address: '192.0.2.1', tags: ['v1'], status: 'outOfService' },
     ])

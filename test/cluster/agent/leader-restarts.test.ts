@@ -86,9 +86,12 @@ test('restart - forwards to a leader that exits after its term', async ({ stage 
 test.for([
   ['off', [EXITS_AFTER_TERM, EXITS_AFTER_TERM], '/forward/plain', 0],
   ['serve', ['', 'process.exit(1)'], '/', 1],
-])('--leader-trial %s fails no POST of a single replica', async ([mode, works, path, code], { stage }) => {
-  expect(await restart(stage, 1, 'POST', works, { path, flags: `--leader-trial ${mode} ` })).toEqual([
-    code,
-    200,
-  ])
-})
+] as const)(
+  '--leader-trial %s fails no POST of a single replica',
+  async ([mode, works, path, code], { stage }) => {
+    expect(await restart(stage, 1, 'POST', works, { path, flags: `--leader-trial ${mode} ` })).toEqual([
+      code,
+      200,
+    ])
+  },
+)

@@ -16,5 +16,5 @@ test('scale - spreads two replicas over a large and a small machine', async ({ s
   await (await stage.connect()).scale(2)
   const sizes = () => agents.map(({ stdout }) => Number(stdout.trim().at(-1)))
   await eventually(() => sizes()[0]! + sizes()[1]! === 2)
-  expect(await sizes()).toEqual([1, 1])
+  expect(sizes()).toEqual([1, 1])
 })

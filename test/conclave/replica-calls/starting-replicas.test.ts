@@ -71,7 +71,7 @@ test('starting replica - gets awaited writes in order', async ({ stage }) => {
   for (const price of '012345') await service.fetchAll(`/${price}`, { method: 'PUT' })
   const prices = () => (up.stdout + up.stderr).match(/(?<=1 PUT \/)\d/g)
   await eventually(() => prices()?.length === 6)
-  expect(await prices()).toEqual('012345'.split(''))
+  expect(prices()).toEqual('012345'.split(''))
 })
 
 test(
