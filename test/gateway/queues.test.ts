@@ -321,12 +321,15 @@ test('a page of jobs has several queues and states, with options, starts and pro
   expect(text).toContain('"ownId":"42","progress":{"done":1}')
 })
 
-test('a day in a filter is no number of milliseconds, and an impossible state has a warning', async () => {
+test('a day in a filter is no number of milliseconds, and an impossible state is refused', async () => {
   await read(`/tasks/${await add('days', { task: 'resize', input: 'broken', attempts: 1 })}/result`)
   const discard = (filter: object) => ask('POST', '/queues/days/tasks/discard', { filter })
   for (const since of ['20990131', 20990131, '2099-01-31'])
     expect((await discard({ since })).body).toEqual({ count: 0 })
   for (const since of ['2099', '20990231']) expect((await discard({ since })).status).toBe(400)
-  expect((await discard({ state: 'succeeded' })).body.warning).toContain('cannot apply to succeeded')
+  expect(await discard({ state: 'succeeded' })).toMatchObject({
+    status: 400,
+    body: { detail: expect.stringContaining('cannot apply to succeeded') },
+  })
   expect((await discard({ until: '20990131' })).body).toEqual({ count: 1 })
 })

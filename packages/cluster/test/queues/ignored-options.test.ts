@@ -1,4 +1,4 @@
-import { expect, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import { refusalOf, withApplications } from '../support/applications.ts'
 
 test('list - skips its offset, in both orders and across states', () =>
@@ -16,9 +16,8 @@ test('list - skips its offset, in both orders and across states', () =>
     expect(await inputsOf({ offset: 1_002 })).toEqual([])
   }))
 
-test('options - no method ignores one silently, and a context is no mistake', () =>
+test('options - each method refuses an unknown option, and a context is no mistake', () =>
   withApplications(async ({ connect, world }) => {
-    using warning = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
     const { work, queue, cluster } = await connect('a')
     const worker = await work({
       run: (_, context) =>
@@ -28,8 +27,7 @@ test('options - no method ignores one silently, and a context is no mistake', ()
       plain: String,
     })
     const [task, job] = [await queue.add('run'), await cluster.submit('plain', [1])]
-    await task.result()
-    expect(warning).not.toHaveBeenCalled()
+    expect(await task.result()).toBe(1)
 
     const methods: [object, string, ...unknown[]][] = [
       [
@@ -57,17 +55,12 @@ test('options - no method ignores one silently, and a context is no mistake', ()
         const refusal = refusalOf(call())
         await world.sleep(100)
         aborter.abort()
-        expect(`${await refusal} ${warning.mock.calls.map(([text]) => String(text)).join()}`, name).toContain(
-          `has no option '${unknown}'`,
-        )
+        expect(await refusal, name).toContain(`has no option '${unknown}'`)
       }
 
-    warning.mockClear()
-    for (const _ of [1, 2]) await queue.list({ limit: 1, skip: 1, offset: -1 } as never)
+    expect(await refusalOf(queue.list({ limit: 1, skip: 1 } as never))).toContain("list has no option 'skip'")
+    expect(await refusalOf(queue.list({ offset: -1 }))).toContain('offset is -1')
+    expect(await refusalOf(cluster.schedules.list('nightly' as never))).toContain('must be an object')
     for (const argument of ['SIGTERM', 255]) await worker.close(argument as never)
     expect(await refusalOf(worker.close(256 as never))).toContain('write close({ timeoutMs: 256 })')
-    expect(warning.mock.calls.map(([message]) => message)).toEqual([
-      expect.stringContaining("list has no option 'skip'"),
-      'list ignores its offset; it must be a whole number from 0',
-    ])
   }))

@@ -123,7 +123,7 @@ test('job page - each id of a task works in the queue and in the cluster', () =>
   }))
 
 test('job page - a filter can spare own ids, takes a day, and tells about an impossible state', () =>
-  withApplications(async ({ world, connect, logged }) => {
+  withApplications(async ({ world, connect }) => {
     const { queue, work } = await connect('a')
     await work({ fail })
     for (const options of [{ key: '42' }, { orderKey: '42' }, { id: '42' }])
@@ -136,7 +136,7 @@ test('job page - a filter can spare own ids, takes a day, and tells about an imp
     expect((await queue.list()).tasks).toMatchObject([{ ownId: '42' }])
     const text = 'discardAll cannot apply to succeeded tasks'
     expect(await refusalOf(queue.discardAll({ state: ['dead', 'succeeded'] }))).toContain(text)
-    expect([await queue.discardAll({ state: 'succeeded' }), logged(text).length]).toEqual([0, 1])
+    expect(await refusalOf(queue.discardAll({ state: 'succeeded' }))).toContain(text)
   }))
 
 test('job page - a backoff is exact only for the tasks that ask for it', () =>

@@ -53,6 +53,5 @@ export const DryRunQuery = LeaderQuery.extend({ dryRun: z.stringbool().default(f
 /** The answer to an action on many tasks. */
 export const BulkResult = z.object({
   count: z.int().min(0).describe('How many tasks the action has touched, or would touch.'),
-  warning: z.string().optional().describe('Set if the action cannot apply to the `state` of its filter.'),
 })
 export type BulkResult = z.infer<typeof BulkResult>

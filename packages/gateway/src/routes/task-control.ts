@@ -1,4 +1,4 @@
-import { TaskNotFoundError, whyNoMatch, type Cluster, type Queue, type QueuedTask } from '@conclave/cluster'
+import { TaskNotFoundError, type Cluster, type Queue, type QueuedTask } from '@conclave/cluster'
 import { parseTime } from '@conclave/core'
 import type { WaitOptions } from '@conclave/recipes'
 import { LeaderQuery, TaskId } from '../contract/queued-tasks.ts'
@@ -100,8 +100,7 @@ export function taskControlRoutes(cluster: Cluster): readonly Route[] {
         async handle(call) {
           const { filter: given, ...options } = call.body
           const filter = filterOf(given)
-          const result = await count(call, (queue, wait) => queue[method](filter, { ...options, ...wait }))
-          return { ...result, warning: whyNoMatch(method, filter) }
+          return count(call, (queue, wait) => queue[method](filter, { ...options, ...wait }))
         },
       }),
     ),

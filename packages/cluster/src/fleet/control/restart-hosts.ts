@@ -57,6 +57,6 @@ export function absenceWarnings(record: RestartRecord, agents: readonly ListedAg
 export function limitsOf(agents: readonly ListedAgent[], bakes: boolean): readonly string[] {
   const needsRollback = bakes || agents.some(agent => agent.rollsBack)
   return agents.flatMap(({ host, rollsBack }) =>
-    needsRollback && !rollsBack ? `the agent on ${host} cannot roll back: it lacks --rollback` : [],
+    needsRollback && !rollsBack ? `the agent on ${host} cannot roll back: it runs with --no-rollback` : [],
   )
 }

@@ -1,4 +1,4 @@
-import { currentActor, orAborted, silentLogger, sleep, UsageError } from '@conclave/core'
+import { currentActor, orAborted, sleep, UsageError } from '@conclave/core'
 import { limited, type WaitOptions } from '@conclave/recipes'
 import { checkByRules, FLAG, SIGNAL, UNCHECKED, type Rules } from '../../base/tasks/option-rules.ts'
 import { QUEUED_TASK_RULES } from '../../base/tasks/queue-options.ts'
@@ -97,9 +97,7 @@ export class BulkActions {
     const { dryRun, spreadMs, ...wait } = options
     const filter = encodeFilter(given)
     const misfit = whyNoMatch(method, filter)
-    if (misfit !== undefined && typeof filter.state !== 'string') throw new UsageError(misfit)
-    // Programs of 0.4.0 may pass any single state, and rely on the count 0.
-    if (misfit !== undefined) this.#warn(misfit)
+    if (misfit !== undefined) throw new UsageError(misfit)
     const count = await this.#run({ action, filter, dryRun, spreadMs }, wait)
     if ((action === 'cancel' || action === 'remove') && count > 0 && dryRun !== true)
       await this.#connection.awaitWorkers(wait.signal)
@@ -157,12 +155,6 @@ export class BulkActions {
       )
   }
 
-  #warn(message: string): void {
-    const { logger } = this.#connection.source
-    if (logger === silentLogger) process.emitWarning(message, 'ConclaveWarning')
-    else logger.log('warn', message, { queue: this.#queue })
-  }
-
   async #run(plan: Omit<BulkPlan, 'queue' | 'by'>, wait: WaitOptions): Promise<number> {
     const watch: AnswerWatch = {}
     const ask: Ask = request => this.#connection.askCurrent(request, wait, watch)
@@ -176,7 +168,7 @@ export class BulkActions {
 }
 
 /** Returns why a bulk action cannot apply to a state of its filter. @internal */
-export function whyNoMatch(method: keyof typeof STATES_OF, { state = [] }: TaskQuery): string | undefined {
+function whyNoMatch(method: keyof typeof STATES_OF, { state = [] }: TaskQuery): string | undefined {
   const states = STATES_OF[method]
   const misfit = statesOf({ state }).find(each => !states.includes(each))
   return misfit && `${method} cannot apply to ${misfit} tasks, only to ${states.join(', ')} tasks`

@@ -1,4 +1,4 @@
-import { isCount, UsageError, warnOnce } from '@conclave/core'
+import { isCount, UsageError } from '@conclave/core'
 import type { WaitOptions } from '@conclave/recipes'
 import { AMOUNT } from '../../base/tasks/option-rules.ts'
 import { within } from '../../base/znodes/within.ts'
@@ -11,7 +11,7 @@ import { continued, joinPages } from './list-pages.ts'
 import type { QueueConnection } from './queue-connection.ts'
 import type { LimitOptions, PageOptions, TaskPage } from './queue.ts'
 import { listedInfoOf } from './task-info.ts'
-import { reviewOptions, warnOfIgnored } from '../../base/tasks/ignored-options.ts'
+import { checkStrictly, waitOptionsError } from '../../base/tasks/strict-options.ts'
 
 // These functions throw `UsageError` and `NoQueueLeaderError`.
 
@@ -28,7 +28,7 @@ export async function listTasks(
   scope: Scope,
   options: PageOptions,
 ): Promise<TaskPage> {
-  reviewOptions('list', options, { ...FILTER_OPTIONS, order: true, after: true, offset: true, limit: true })
+  checkStrictly('list', options, { ...FILTER_OPTIONS, order: true, after: true, offset: true, limit: true })
   limitOf(options, 0)
   let { after } = options
   for (let left = offsetOf(options); left > 0;) {
@@ -44,11 +44,10 @@ export async function listTasks(
   return readPage(connection, scope, after === options.after ? options : { ...options, after })
 }
 
-/** Earlier releases have accepted any `offset`, such as the string of a query. */
+/** The string of a URL's query counts as its number. */
 function offsetOf({ offset = 0 }: PageOptions): number {
   if (isCount(Number(offset))) return Number(offset)
-  warnOnce('list ignores its offset; it must be a whole number from 0')
-  return 0
+  throw new UsageError(`offset is ${String(offset)}; it must be a whole number from 0`)
 }
 
 async function readPage(connection: QueueConnection, scope: Scope, options: PageOptions): Promise<TaskPage> {
@@ -73,7 +72,7 @@ export async function countTasks(
   scope: Scope,
   options: TaskQuery & WaitOptions,
 ): Promise<number> {
-  reviewOptions('count', options, FILTER_OPTIONS)
+  checkStrictly('count', options, FILTER_OPTIONS)
   const queries = queriesOf(scope, options)
   if (!(await mayHaveTasks(connection, scope, options))) return 0
   const counts = await Promise.all(
@@ -87,7 +86,7 @@ export async function groupFailures(
   queue: string,
   options: TaskQuery & WaitOptions,
 ): Promise<FailureGroup[]> {
-  reviewOptions('failureGroups', options, FILTER_OPTIONS)
+  checkStrictly('failureGroups', options, FILTER_OPTIONS)
   const [query, other] = queriesOf(queue, { ...options, state: options.state ?? 'dead' })
   if (other !== undefined)
     throw new UsageError(
@@ -107,7 +106,8 @@ async function mayHaveTasks(connection: QueueConnection, scope: Scope, wait: Wai
 }
 
 export function queuesExist(connection: QueueConnection, options: WaitOptions = {}): Promise<boolean> {
-  warnOfIgnored('this method of the queues', options)
+  const error = waitOptionsError('this method of the queues', options)
+  if (error !== undefined) return Promise.reject(error)
   return within(connection.clock, 'looking for queues', options, () => connection.hasQueues())
 }
 
@@ -116,7 +116,7 @@ export async function findByKey(
   key: string,
   options: LimitOptions,
 ): Promise<QueuedTaskInfo[]> {
-  reviewOptions('findByKey', options, { limit: true })
+  checkStrictly('findByKey', options, { limit: true })
   const request = {
     type: 'findByKey',
     key: encodeFilter({ key: key ?? '' }).key!,

@@ -43,7 +43,7 @@ import { lostTaskError, OutcomeWatch } from './outcome-watch.ts'
 import { Producer } from './producer.ts'
 import type { LeaderOnDemand, QueueRoute } from './queue-route.ts'
 import { StallWatch } from './stall-watch.ts'
-import { warnOfIgnored } from '../../base/tasks/ignored-options.ts'
+import { waitOptionsError } from '../../base/tasks/strict-options.ts'
 
 /** How long an add waits for room or for the servers. */
 export const DEFAULT_WAIT_MS = 30_000
@@ -156,6 +156,8 @@ export class QueueConnection {
 
   /** Asks the leader, and asks again if another leader takes over. Throws `NoQueueLeaderError`. */
   ask<Answer>(request: Request, options: WaitOptions = {}, watch: AnswerWatch = {}): Promise<Answer> {
+    const error = waitOptionsError('this method of a queue or a task', options)
+    if (error !== undefined) return Promise.reject(error)
     if (WATCHING.includes(request.type)) return this.#ask(request, options, watch)
     return sheddable(this.source.zk, { what: 'the request to the queues', signal: options?.signal }, signal =>
       this.#ask(request, withSignal(options, signal), watch),
@@ -165,7 +167,6 @@ export class QueueConnection {
   async #ask<Answer>(request: Request, options: WaitOptions, watch: AnswerWatch): Promise<Answer> {
     this.assertOpen()
     this.#checkScope(request)
-    warnOfIgnored('this method of a queue or a task', options)
     using _ = WATCHING.includes(request.type)
       ? undefined
       : this.spareLeader?.need(this.#leader?.isOpen === true)
