@@ -6,7 +6,7 @@ import { startGateway, type Gateway } from '@conclave/gateway'
 import { Config } from '@conclave/recipes'
 import { eventually } from '@conclave/testing'
 import { connectCluster } from 'conclave'
-import { afterAll, beforeAll, expect, test, vi } from 'vitest'
+import { afterAll, beforeAll, expect, test } from 'vitest'
 import { all, TaskCluster } from '../cluster/support/task-cluster.ts'
 import { headersOf, KeptLog, TOKENS, writeTokens, type Holder } from './support/tokens.ts'
 

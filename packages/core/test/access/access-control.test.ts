@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
 import { temporaryFolder, VirtualClock } from '@conclave/testing'
 import { expect, test, vi } from 'vitest'
-import { AccessControl, decideAccess, hashOfToken, nodeClock, silentLogger } from '../../src/index.ts'
+import { AccessControl, decideAccess, hashOfToken, nodeClock } from '../../src/index.ts'
 import { tokenPolicyOf } from '../../src/platform/access/access-policy.ts'
 import { readSmallFile } from '../../src/platform/access/followed-files.ts'
 

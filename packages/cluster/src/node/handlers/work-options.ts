@@ -77,7 +77,7 @@ export function checkConcurrency(concurrency: number): void {
 export function closeTimeoutOf(options: CloseWorkerOptions | boolean): number | undefined {
   if (options === true) return 0
   if (typeof options === 'number' && options > MAX_EXIT_CODE)
-    throw new UsageError(`close takes an object of options; write close({ timeoutMs: ${options} })`)
+    throw new UsageError(`close takes an object of options; write close({ timeoutMs: ${String(options)} })`)
   if (typeof options !== 'object' || options === null) return undefined
   checkStrictly('close', options, { timeoutMs: true })
   const { timeoutMs } = options
