@@ -18,8 +18,8 @@ import { measureSchedules } from './schedules.ts'
 
 const { parts, builds, crashes, rounds, workers, schedules } = readArguments('npm run bench -- hub', {
   parts: new Choice(['application', 'crowd', 'herd', 'three-hubs', 'schedules', 'growth', 'connections']),
-  /** For the part `herd`. `mixed` is this hub with 0.6.0 workers. */
-  builds: new Choice(['this', 'mixed', '0.6.0']),
+  /** For the part `herd`. */
+  builds: new Choice(['this', '0.6.0']),
   crashes: 1,
   rounds: 7,
   workers: 1_000,

@@ -60,14 +60,3 @@ test('overview - it names each reason once, and the scope figures sees no key', 
   expect(JSON.stringify(reduced)).not.toContain('secret')
   expect(reduceEvent('figures', { atMs: 1 })).toEqual({ atMs: 1 })
 })
-
-test('overview - it knows a pause and a stall under a leader that reports no waits', () => {
-  const queues = [
-    queue('a', { tasks: [{ stalled: 'no node' }] as never }),
-    queue('b', { settings: { isPaused: true } as never }),
-  ]
-  expect(overviewOf(queues, lastMinuteOf, 0).listed).toMatchObject([
-    { waits: [{ reason: 'noWorker', message: 'no node' }] },
-    { waits: [{ reason: 'paused' }] },
-  ])
-})

@@ -15,7 +15,7 @@ test("caller - a hub cancels a departed node's last call before it closes the li
   const listener = await network.listen({ host: '127.0.0.1', port: 0 }, connection => {
     const link: Link = new Link(connection, clock, {
       onMessage: ({ type }) => {
-        if (type === 'use') link.send({ type: 'ready', tasks: ['wait'] })
+        if (type === 'use') link.send({ type: 'ready', tasks: ['wait'], release: '0.10.0' })
         else heard.push(type)
       },
       onClose: () => heard.push('closed'),

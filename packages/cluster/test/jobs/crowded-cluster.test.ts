@@ -46,6 +46,8 @@ async function costOfJob(othersOfEachKind: number): Promise<{ requests: number; 
   await using coordination = await SimulatedCoordination.start()
   const { layout, simulated } = coordination
   const submitter = await coordination.connect()
+  // A cluster's first job also creates the folder of the roster.
+  await storeJob(submitter.zk, layout, 'first', finished(10))
   for (let i = 0; i < othersOfEachKind; i++) {
     await storeJob(submitter.zk, layout, `finished-${i}`, finished(10))
     await submit(coordination, 1, { submitter, delayMs: DAY_MS })

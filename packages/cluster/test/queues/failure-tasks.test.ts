@@ -77,25 +77,6 @@ test('failure task - a child and its parent each get one', async () => {
   ])
 })
 
-test('failure task - needs version 3 only until a minute after its reset', async () => {
-  await using scene = await startScene(reporting, {
-    foldLimits: { commits: 1e3, bytes: 1e6, ageMs: 600_000 },
-  })
-  const { world, queue, does } = scene
-  const formatAfter = async (changes: object): Promise<unknown> => {
-    await does(queue.configure(changes))
-    await scene.skip(60_000)
-    return JSON.parse(String((await world.zk.getData(world.layout.queues.head)).data).split('\n')[0]!).format
-  }
-  expect(await formatAfter({ failureTask })).toBe(3)
-  await scene.takeOver()
-  expect(await formatAfter({ failureTask: null })).toBe(1)
-  await does(queue.add('work', 1, { id: 'a', delayMs: 1e9 }))
-  expect(await formatAfter({ failureTask })).toBe(3)
-  await scene.takeOver()
-  expect(await formatAfter({ failureTask: null })).toBe(2)
-})
-
 test('failure task - refuses a setting that names no task or no queue', async () => {
   await using scene = await startScene()
   for (const bad of ['report', {}, { task: '' }, { task: 'a', queue: 'a/b' }, { task: 'a', attempts: 1 }])

@@ -129,7 +129,6 @@ test('outbox - an add is over with its answer, so that the upload of its input c
 test.for([
   ['the cluster has 1000 queues with tasks or settings', 'queues'],
   ['the cluster has tasks with 10000 different combinations of queue, name and labels', 'kinds'],
-  ['the cluster has tasks with 10000 different combinations of queue, name and options', 'kinds'],
   ['the hub has refused the options of this task: pass them as plain values', 'malformed'],
   ['any other reason', 'room'],
 ])('outbox - a released leader\'s refusal "%s" has the kind %s', ([reason, kind]) => {

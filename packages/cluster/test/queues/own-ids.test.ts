@@ -104,7 +104,9 @@ test('format - the address, the log and the inbox name version 3', async () => {
   const { keeper, inbox } = world.layout.queues
   expect(await scene.endOf(await does(queue.add('work', 2)))).toBe(2)
   expect(JSON.parse(String((await world.zk.getData(keeper)).data)).queueFormat).toBe(3)
-  expect(String((await world.zk.getData(world.layout.queues.commit(0, 0))).data)).toMatch(/^\{"format":3,/)
+  expect(String((await world.zk.getData(world.layout.queues.commit(0, 0))).data)).toMatch(
+    /^{"crc": "\w+","format":3,/,
+  )
 
   await scene.stop()
   for (const id of [undefined, 'a', undefined]) await does(queue.add('work', 3, { id }))

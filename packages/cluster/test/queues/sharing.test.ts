@@ -11,12 +11,18 @@ function open() {
   const ports = { now: () => 1_000 + driver.nowMs, random: () => 0, onChange: () => {} }
   const queues = new QueueMachine(new Ledger(), { generation: 0, commits: 0, bytes: 0 }, ports)
   const assigned: Assign[] = []
+  const take = (effects: readonly Effect[]): void => {
+    assigned.push(...assignments(effects))
+    for (const effect of effects)
+      if (effect.type === 'recall' && effect.isStrict)
+        take(driver.step({ type: 'recalled', workerId: effect.workerId }))
+  }
   const settle = (first: readonly Effect[]): void => {
-    assigned.push(...assignments(driver.commit(first)))
+    take(driver.commit(first))
     for (let effects; (effects = queues.takeEffects()).length > 0;)
       for (const effect of effects) {
         if (effect.type === 'commit') queues.committed(undefined)
-        else if (effect.type === 'dispatch') assigned.push(...assignments(driver.step(effect.event)))
+        else if (effect.type === 'dispatch') take(driver.step(effect.event))
       }
   }
   let frames = 0

@@ -170,8 +170,9 @@ export class LeaderRig {
   }
 
   #performOfDispatcher(effects: readonly Effect[]): void {
+    const interleaved = new Map<string, Started[]>()
     for (const effect of effects) {
-      if (effect.type === 'assign') this.#assign(effect)
+      if (effect.type === 'assign') this.#assign(effect, interleaved)
       if (effect.type === 'keepBegun') this.#keepBegun(effect.backlogId, effect.begun)
       if (effect.type !== 'record') continue
       for (const write of effect.writes) this.#job!.apply(write, this.driver.nowMs)
@@ -195,15 +196,24 @@ export class LeaderRig {
     else this.queues.keepBegun(backlogId, begun)
   }
 
-  #assign(assignment: Assign): void {
+  /** Like a worker, it starts interleaved tasks only when it has all of them. */
+  #assign(assignment: Assign, interleaved: Map<string, Started[]>): void {
     const { tasks } = this.ledger
-    const { spec, items, begun } = assignment
+    const { spec, items, begun, workerId, interleaving } = assignment
     if (begun !== undefined) this.#keepBegun(spec.id, begun)
-    for (const [index, attempt] of items) {
+    let attempts = items.map(([index, attempt]): Started => {
       const number = spec.id === JOB ? index : Number(tasks.inputOf(tasks.rowOfTicket(index as Ticket)))
-      const started = { assignment, index, attempt, number }
-      this.started.push(started)
-      this.running.push(started)
+      return { assignment, index, attempt, number }
+    })
+    if (interleaving !== undefined) {
+      const all = interleaved.get(workerId) ?? []
+      for (const [at, position] of interleaving.sequence.entries()) all[position] = attempts[at]!
+      interleaved.set(workerId, all)
+      if (Object.keys(all).length < interleaving.total) return
+      interleaved.delete(workerId)
+      attempts = all
     }
+    this.started.push(...attempts)
+    this.running.push(...attempts)
   }
 }

@@ -9,7 +9,16 @@ const failed = (reason: string): string =>
 
 function serve(script: Script, id: number, fields: Partial<ShardsReport> = {}): void {
   const shards = { type: 'shards', path: '/s', serviceName: 'shop', member: `m${id}` } as const
-  script.report(id, { ...shards, version: 1, assigned: 0, isLoading: false, areAllFailing: false, ...fields })
+  const served = fields.isLoading || fields.areAllFailing ? 0 : (fields.assigned ?? 0)
+  script.report(id, {
+    ...shards,
+    version: 1,
+    assigned: 0,
+    served,
+    isLoading: false,
+    areAllFailing: false,
+    ...fields,
+  })
 }
 
 /** Replica 1 has been asked to pass its four shards to replica 2. */

@@ -3,6 +3,7 @@ import { encodeInstance } from '@conclave/discovery'
 import { expect, test } from 'vitest'
 import { readStatus } from '../../../src/operations/observe/status.ts'
 import { submit } from '../../support/elected-leader.ts'
+import { agentRecord } from '../../support/agent-records.ts'
 import { SimulatedCoordination } from '../../support/simulated-coordination.ts'
 
 const CORRUPT = [
@@ -28,7 +29,10 @@ test('status - omits unreadable data, and shows everything else', async () => {
   await zk.ensurePath(layout.agents)
   await zk.ensurePath(layout.election)
   await zk.create(`${layout.root}/workers/w`, encodeInstance({ ...instance, id: 'w', payload }))
-  await zk.create(`${layout.agents}/a`, '{"host":"h","pid":8,"capacity":2,"nodes":["w"],"agentId":"another"}')
+  await zk.create(
+    `${layout.agents}/a`,
+    JSON.stringify(agentRecord({ host: 'h', nodes: ['w'], agentId: 'another' })),
+  )
   for (const [i, data] of CORRUPT.entries()) {
     await zk.create(`${layout.jobs}/${i}`, data)
     await zk.create(`${layout.agents}/${i}`, data)

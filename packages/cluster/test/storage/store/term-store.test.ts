@@ -143,30 +143,6 @@ test('store - deletes wait for a backup, and go in batches', async () => {
   expect(deletes.map(({ names }) => names.length)).toEqual([1_000, 2])
 })
 
-test('store - nothing moves there while a node of an earlier release is a candidate', async () => {
-  await using scene = await StoreScene.start(MEMORY_URL)
-  const { zk, coordination } = scene
-  const term = await scene.lead()
-  expect(term.isOpen).toBe(true)
-  const old = { nodeId: 'old', pid: 1, endpoint: { host: 'a', port: 1 }, incarnation: 'i', entries: 0 }
-  const path = `${coordination.layout.election}/old`
-  await zk.create(path, JSON.stringify(old), { mode: 'ephemeral' })
-  await scene.until(() => !term.isOpen, 'the store to close')
-  const elsewhere = { hash: '', bytes: 0, places: [] }
-  const values = new StoredValues(zk, coordination.layout, scene.connect())
-  expect(
-    await scene.passing(
-      values.keep(
-        'job',
-        () => [PAGE],
-        async () => elsewhere,
-      ),
-    ),
-  ).toBe(elsewhere)
-  await zk.delete(path)
-  await scene.until(() => term.isOpen, 'the store to open')
-})
-
 test('store - another place gets all objects, also one whose write was in flight', async () => {
   await using scene = await StoreScene.start(MEMORY_URL)
   const term = await scene.lead()
