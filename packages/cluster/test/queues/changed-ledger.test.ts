@@ -24,12 +24,3 @@ test('salvage - keeps a removed queue if the end of its task is lost', () => {
   expect([...salvaged(['removeQueue', 'q']).catalogue.queues.keys()]).toEqual(['q'])
   expect(salvaged(['end', 1, 'cancelled'], ['removeQueue', 'q']).catalogue.queues.size).toBe(0)
 })
-
-test.for<LogRecord>([
-  ['add', 2, 0, 0, null, { ownId: 'a' }],
-  ['change', 1, { dueAtMs: 5 }],
-  ['rewind', 1, { unread: [] }],
-  ['removeQueue', 'r'],
-])('format - is 2 after the record %j', record => {
-  expect([salvaged().format, salvaged(record).format]).toEqual([undefined, 2])
-})

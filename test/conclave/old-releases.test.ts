@@ -1,0 +1,33 @@
+// Processes of releases before 0.10.0, as commands meet them.
+
+import { expect } from 'vitest'
+import { test } from '../support/stage.ts'
+
+test('downgrade - accepts only the previous release', async ({ stage }) => {
+  await stage.server()
+  await (await stage.connect()).queue('q').add('any', 1)
+  for (const [argument, code, text] of [
+    ['0.10.0', 0, 'is ready for nodes of 0.10.0'],
+    ['--cancel', 0, 'expects no node'],
+    ['0.9.0', 2, 'can roll back only to 0.10.0'],
+  ] as const) {
+    const command = stage.conclave(`downgrade ${argument}`)
+    expect([(await command.ended).code, command.stderr]).toEqual([code, expect.stringContaining(text)])
+  }
+})
+
+test('old node - a command fails, and names the way to upgrade', async ({ stage }) => {
+  await stage.server()
+  const cluster = await stage.connect()
+  await cluster.queue('q').work(String)
+  expect(await (await cluster.queue('q').add('any', 1)).result()).toBe('1')
+  const election = '/conclave/default/election'
+  const path = `${election}/${(await cluster.zk.getChildren(election)).children[0]}`
+  const candidate = JSON.parse(String((await cluster.zk.getData(path)).data))
+  await cluster.zk.setData(path, JSON.stringify({ ...candidate, version: '0.9.0' }))
+  const refused = stage.conclave('queues list')
+  expect([(await refused.ended).code, refused.stderr]).toEqual([
+    1,
+    expect.stringMatching(/runs Conclave 0\.9\.0, .* upgrade to 0\.10\.0 first, or stop all processes/s),
+  ])
+})
