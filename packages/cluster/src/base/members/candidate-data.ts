@@ -1,4 +1,11 @@
-import { isCount, isRecord, parseJson, type Endpoint } from '@conclave/core'
+import {
+  isCount,
+  isRecord,
+  parseJson,
+  refusalOfRelease,
+  type ConclaveError,
+  type Endpoint,
+} from '@conclave/core'
 import type { HostProcess } from './member-process.ts'
 
 /** The data of a candidate in the election, as any release stores them. @internal */
@@ -40,6 +47,11 @@ export function candidateOf(data: Uint8Array | null): Candidate | undefined {
     release: typeof stored.version === 'string' ? stored.version : '0.4.0 or older',
     worksWhileLeading: stored.worksWhileLeading === true,
   }
+}
+
+/** Returns the refusal of a node whose release is too old for this cluster. */
+export function refusalOfNode({ nodeId, release }: Candidate): ConclaveError | undefined {
+  return refusalOfRelease(`node ${nodeId}`, release)
 }
 
 function isCandidateData(value: unknown): value is CandidateData {

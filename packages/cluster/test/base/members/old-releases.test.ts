@@ -1,6 +1,6 @@
 import { CONCLAVE_VERSION, isEarlierRelease } from '@conclave/core'
 import { expect, test } from 'vitest'
-import { refuseOldNodes, SILENT_NODE_TIMEOUT_MS } from '../../../src/base/members/refuse-old-nodes.ts'
+import { refuseOldNodes, SILENT_NODE_TIMEOUT_MS } from '../../../src/connect/refuse-old-nodes.ts'
 import { cancelDowngrade } from '../../../src/connect/downgrade.ts'
 import { storeStop } from '../../../src/fleet/control/stop-program.ts'
 import { decodeAgentRecord, encodeAgentRecord } from '../../../src/fleet/records/agent-record.ts'

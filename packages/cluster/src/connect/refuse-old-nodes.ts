@@ -1,26 +1,14 @@
-import {
-  CONCLAVE_VERSION,
-  isEarlierRelease,
-  refusalOfRelease,
-  sleep,
-  type ConclaveError,
-  type Network,
-} from '@conclave/core'
+import { CONCLAVE_VERSION, isEarlierRelease, sleep, type Network } from '@conclave/core'
 import { LeaderElection } from '@conclave/recipes'
-import { probe } from '../link/probe.ts'
-import { ClusterNetwork, type ClusterNetworkOptions } from '../secret/cluster-network.ts'
-import { ignoring } from '../znodes/ignoring.ts'
-import { candidateOf, type Candidate } from './candidate-data.ts'
-import { Candidates } from './candidates.ts'
+import { probe } from '../base/link/probe.ts'
+import { ClusterNetwork, type ClusterNetworkOptions } from '../base/secret/cluster-network.ts'
+import { ignoring } from '../base/znodes/ignoring.ts'
+import { candidateOf, refusalOfNode, type Candidate } from '../base/members/candidate-data.ts'
+import { Candidates } from '../base/members/candidates.ts'
 
 /** How long a silent candidate may take to leave the election. The session of a dead node expires sooner. */
 export const SILENT_NODE_TIMEOUT_MS = 60_000
 const PROBE_INTERVAL_MS = 500
-
-/** Returns the refusal of a node whose release is too old for this cluster. */
-export function refusalOfNode({ nodeId, release }: Candidate): ConclaveError | undefined {
-  return refusalOfRelease(`node ${nodeId}`, release)
-}
 
 /**
  * Throws `OLD_RELEASE` if a node of too old a release runs in the cluster. Call it before the first write. A dead node's
