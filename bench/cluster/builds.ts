@@ -10,23 +10,23 @@ export type Build = string
 
 export const THIS_BUILD: Build = resolve(import.meta.dirname, '../../..')
 
-export const RELEASE = '3a6d54c'
-
-/** Builds a release from the history of this repository, as the tests do. */
-export async function buildRelease(release: string = RELEASE): Promise<Build> {
-  return (await importReleases()).builtRelease(release)
+/** Builds the previous release from the history of this repository, as the tests do. */
+export async function buildPreviousRelease(): Promise<Build> {
+  const { builtRelease, PREVIOUS_RELEASE } = await importReleases()
+  return builtRelease(PREVIOUS_RELEASE)
 }
 
 /** `source` is the version of a release, or the folder of a built checkout. */
 export async function findBuild(source: string): Promise<Build> {
   const commit = (await importReleases()).RELEASES[source]
-  if (commit !== undefined) return buildRelease(commit)
+  if (commit !== undefined) return (await importReleases()).builtRelease(commit)
   if (existsSync(join(source, 'packages/conclave/dist'))) return resolve(source)
   throw new Error(`${source} is neither the version of a release nor the folder of a built checkout`)
 }
 
 function importReleases(): Promise<{
   readonly RELEASES: Readonly<Record<string, string>>
+  readonly PREVIOUS_RELEASE: string
   readonly builtRelease: (commit: string) => Promise<Build>
 }> {
   return import(pathToFileURL(join(THIS_BUILD, 'scripts/releases.mjs')).href)

@@ -4,7 +4,7 @@
 //     npm run bench -- cluster --only waiting,large
 
 import { Choice, readArguments } from '../arguments.ts'
-import { buildRelease, RELEASE, THIS_BUILD } from './builds.ts'
+import { buildPreviousRelease, THIS_BUILD } from './builds.ts'
 import { compareComputingTasks } from './rows/computing-tasks.ts'
 import { compareCrowdedClusters } from './rows/crowded-cluster.ts'
 import { compareLargeJobs, compareWithPeers } from './rows/no-op-tasks.ts'
@@ -23,13 +23,13 @@ const { only, rounds, tasks, seconds, waiting, jobs, release } = readArguments('
   waiting: 10_000,
   /** How many other jobs a crowded cluster has. */
   jobs: 10_000,
-  /** A folder with the built release. Default: build it from the history. */
+  /** The folder of a built checkout. Default: the previous release. */
   release: '',
 })
 
 const builds = async (): Promise<Record<string, string>> => ({
   Conclave: THIS_BUILD,
-  [release === '' ? `Conclave ${RELEASE}` : release]: release === '' ? await buildRelease() : release,
+  [release === '' ? 'previous release' : release]: release === '' ? await buildPreviousRelease() : release,
 })
 
 const rows: Record<(typeof ROWS)[number], () => Promise<void>> = {

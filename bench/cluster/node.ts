@@ -20,14 +20,13 @@ const { build = THIS_BUILD, slots = 1, threads, tasks = './tasks.js', store } = 
 // Only the whole package knows S3.
 const { joinCluster } = store === undefined ? await importFrom(build, 'cluster') : await import('conclave')
 await joinCluster({
-  // The figures are those of a leader that only leads. The leaders of the releases never work.
-  ...(build === THIS_BUILD ? { workWhileLeading: false } : {}),
+  // The figures are those of a leader that only leads.
+  workWhileLeading: false,
   connect: process.argv[2]!,
   cluster: 'bench',
   tasks: new URL(tasks, import.meta.url),
   slots,
-  // The release refuses the option.
-  ...(threads === undefined ? {} : { threads }),
+  threads,
   ...(store === undefined ? {} : { store }),
   // The benchmark waits for the end of each dead node's session.
   sessionTimeoutMs: isAlone ? 4_000 : undefined,

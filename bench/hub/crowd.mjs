@@ -16,8 +16,7 @@ const load = path => import(`${build}/packages/cluster/dist/${path}.js`)
 const { resolveConnection } = await load('connect/options')
 const { HandlerWorkers } = await load('node/handlers/handler-workers')
 const { startHubNode } = await load('node/hub-membership')
-// The second path is that of 0.6.0.
-const { LeaseState } = await load('run/permit/lease-state').catch(() => load('run/lease-state'))
+const { LeaseState } = await load('run/permit/lease-state')
 
 const groups = new Map()
 function countIn(group, lease, word) {

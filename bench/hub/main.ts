@@ -5,11 +5,10 @@ import { readFileSync } from 'node:fs'
 import { promisify } from 'node:util'
 import { connectCluster } from 'conclave'
 import { Choice, readArguments } from '../arguments.ts'
-import { buildRelease, THIS_BUILD } from '../cluster/builds.ts'
+import { buildPreviousRelease, THIS_BUILD } from '../cluster/builds.ts'
 import { format, takeTurns } from '../cluster/turns.ts'
 import { startRedis } from '../cluster/job-peers.ts'
 import { bullMq } from '../queues/systems/bullmq.ts'
-import { RELEASES } from '../queues/systems/conclave.ts'
 import { startHubProcess } from '../support/hub-process.ts'
 import { Crowd, programOf } from './crowd.ts'
 import { CONNECTIONS, measureGrowth, TASK_LOADS } from './growth.ts'
@@ -19,7 +18,7 @@ import { measureSchedules } from './schedules.ts'
 const { parts, builds, crashes, rounds, workers, schedules } = readArguments('npm run bench -- hub', {
   parts: new Choice(['application', 'crowd', 'herd', 'three-hubs', 'schedules', 'growth', 'connections']),
   /** For the part `herd`. */
-  builds: new Choice(['this', '0.6.0']),
+  builds: new Choice(['this', 'previous']),
   crashes: 1,
   rounds: 7,
   workers: 1_000,
@@ -67,10 +66,10 @@ async function measureCrowd(): Promise<void> {
 }
 
 async function herdSetups(): Promise<HerdSetup[]> {
-  const release = builds.some(name => name !== 'this') ? await buildRelease(RELEASES['0.6.0']) : ''
+  const release = builds.some(name => name !== 'this') ? await buildPreviousRelease() : ''
   return builds.map(name => ({
     name,
-    hub: name === '0.6.0' ? release : THIS_BUILD,
+    hub: name === 'previous' ? release : THIS_BUILD,
     workers: name === 'this' ? THIS_BUILD : release,
   }))
 }

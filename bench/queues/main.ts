@@ -24,11 +24,10 @@ import { measureOutcomes } from './rows/outcomes.ts'
 import { measureFirstAdd, measureIdle } from './rows/resting.ts'
 import { rabbitMq, redisStreams } from './systems/brokers.ts'
 import { bullMq } from './systems/bullmq.ts'
-import { conclaveWith, isConclave, releaseWith, type Conclave } from './systems/conclave.ts'
+import { conclaveWith, isConclave, type Conclave } from './systems/conclave.ts'
 import { graphileWorker } from './systems/graphile.ts'
 import {
   handlers,
-  handlersOfRelease,
   handlersOnEnsemble,
   handlersOnHub,
   handlersOnThreeHubs,
@@ -58,9 +57,6 @@ const SYSTEMS: Readonly<Record<string, System>> = {
   streams: redisStreams,
   rabbitmq: rabbitMq(1),
   'rabbitmq-three': rabbitMq(3),
-  '0.3.0': releaseWith(TASKS, '0.3.0'),
-  '0.4.0': releaseWith(TASKS, '0.4.0'),
-  'handlers-0.4.0': handlersOfRelease,
 }
 
 const ADD_ROWS = ['one-adds', 'rate-200', 'rate-2000', 'keyed', 'many-add', 'processes-add'] as const

@@ -11,7 +11,7 @@ import { TURN_OPTIONS, type Settings } from '../queues/harness/stage.ts'
 import type { System } from '../queues/harness/system.ts'
 import { awaited } from '../queues/rows/awaited.ts'
 import { bullMq } from '../queues/systems/bullmq.ts'
-import { conclaveWith, isConclave, releaseWith } from '../queues/systems/conclave.ts'
+import { conclaveWith, isConclave } from '../queues/systems/conclave.ts'
 import { dbos } from './dbos.ts'
 import { measureOneStep } from './rows/one-step.ts'
 import { measureSleeping } from './rows/sleeping.ts'
@@ -20,7 +20,6 @@ import { temporal } from './temporal.ts'
 const FLOWS = new URL('./flows.js', import.meta.url)
 const SYSTEMS: Readonly<Record<string, System>> = {
   ...conclaveWith(FLOWS),
-  '0.4.0': releaseWith(FLOWS, '0.4.0'),
   bullmq: bullMq('steps/peers/bullmq-flows.mjs', 'always'),
   dbos,
   temporal,

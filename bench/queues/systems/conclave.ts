@@ -1,7 +1,7 @@
 import type { Endpoint } from '@conclave/core'
 import { ApacheZooKeeper, EmbeddedServerProcess, eventually, findZooKeeper } from '@conclave/testing'
 import { startBenchCluster } from '../../cluster/bench-cluster.ts'
-import { buildRelease, importFrom, THIS_BUILD, type Build } from '../../cluster/builds.ts'
+import { THIS_BUILD, type Build } from '../../cluster/builds.ts'
 import { JAVA_OPTIONS } from '../../server/contenders.ts'
 import { SLOTS, WORKERS, type Deployment, type Pids, type System } from '../harness/system.ts'
 import type { Stores } from './stores.ts'
@@ -38,25 +38,6 @@ export function conclaveWith(tasks: URL, stores?: Stores): Record<'embedded' | '
   }
 }
 
-export const RELEASES = { '0.3.0': 'a778c4c', '0.4.0': '701fe708', '0.6.0': 'eecf225' } as const
-
-/** Returns an earlier release on its own embedded server. */
-export function releaseWith(tasks: URL, version: keyof typeof RELEASES): System {
-  return {
-    name: `Conclave ${version}, embedded server`,
-    kind: 'reference',
-    install() {},
-    async start(execArgv) {
-      const build = await buildRelease(RELEASES[version])
-      return deploy(await startServerOf(build), tasks, execArgv, undefined, build)
-    },
-  }
-}
-
-export async function startServerOf(build: Build): Promise<EmbeddedServerProcess> {
-  return (await importFrom(build, 'testing')).EmbeddedServerProcess.start()
-}
-
 export function clientOf(build: Build): URL {
   return new URL(`./conclave-client.js?build=${encodeURIComponent(build)}`, import.meta.url)
 }
@@ -70,10 +51,8 @@ async function deploy(
   tasks: URL,
   execArgv: readonly string[],
   stores: Stores | undefined,
-  build: Build = THIS_BUILD,
 ): Promise<ConclaveDeployment> {
   const options = {
-    build,
     tasks: tasks.href,
     slots: SLOTS,
     threads: 1,
@@ -97,7 +76,7 @@ async function deploy(
       { what: 'a leader with all its workers' },
     )
   return {
-    client: clientOf(build),
+    client: clientOf(THIS_BUILD),
     address: server.connectString,
     server,
     pids,

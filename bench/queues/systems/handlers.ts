@@ -4,12 +4,12 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { isHubUrl } from '@conclave/client'
 import { ApacheEnsemble, EmbeddedServerProcess, findZooKeeper, TestProcess } from '@conclave/testing'
-import { buildRelease, findBuild, THIS_BUILD, type Build } from '../../cluster/builds.ts'
+import { findBuild, THIS_BUILD, type Build } from '../../cluster/builds.ts'
 import { JAVA_OPTIONS } from '../../server/contenders.ts'
 import { WORKERS, type Deployment, type System } from '../harness/system.ts'
 import { SHIPPED_FLAGS, startHubProcess } from '../../support/hub-process.ts'
 import { ThreeHubs } from '../../support/three-hubs.ts'
-import { clientOf, RELEASES, startServerOf } from './conclave.ts'
+import { clientOf } from './conclave.ts'
 
 type Servers = AsyncDisposable & { readonly connectString: string }
 
@@ -33,17 +33,6 @@ export function handlersOnServer(usage: Usage = QUEUED): System {
       return deploy(server, [server.pid], execArgv, THIS_BUILD, usage)
     },
   }
-}
-
-export const handlersOfRelease: System = {
-  name: 'Conclave 0.4.0, handlers',
-  kind: 'reference',
-  install() {},
-  async start(execArgv) {
-    const build = await buildRelease(RELEASES['0.4.0'])
-    const server = await startServerOf(build)
-    return deploy(server, [server.pid], execArgv, build)
-  },
 }
 
 export const handlersOnThreeHubs: System = threeHubsOf()
