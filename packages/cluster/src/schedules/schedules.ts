@@ -5,7 +5,7 @@ import { AuditTrail } from '../base/audit/audit-trail.ts'
 import { JOB_RULES, resolveJobOptions, type JobOptions, type Optional } from '../jobs/job-options.ts'
 import { checkTaskName } from '../base/tasks/task-names.ts'
 import type { Queue } from '../queues/client/queue.ts'
-import { checkStrictly } from '../base/tasks/strict-options.ts'
+import { checkStrictly, standsForSignal } from '../base/tasks/strict-options.ts'
 import { encodeInput } from '../base/tasks/job-input.ts'
 import { checkByRules, UNCHECKED, type Rules } from '../base/tasks/option-rules.ts'
 import { QUEUED_TASK_RULES } from '../base/tasks/queue-options.ts'
@@ -311,7 +311,7 @@ export class Schedules {
 
 /** Returns the options that `list` knows. Throws `UsageError`. @internal */
 export function checkedListOptions(given: ListSchedulesOptions | null): ListSchedulesOptions {
-  checkStrictly('schedules.list', given ?? {}, { prefix: true, limit: true })
+  if (!standsForSignal(given)) checkStrictly('schedules.list', given ?? {}, { prefix: true, limit: true })
   const options = { prefix: given?.prefix ?? undefined, limit: given?.limit ?? undefined }
   checkByRules('list', options, LIST_RULES)
   return options

@@ -20,10 +20,14 @@ export function waitOptionsError(call: string, options: unknown): UsageError | u
   return unknownFieldError(call, options, WAIT_OPTIONS)
 }
 
+/** A lease, a request or the context of a task stands for its `signal`, so its other fields are no options. */
+export function standsForSignal(options: unknown): boolean {
+  if (typeof options !== 'object' || options === null || !('signal' in options)) return false
+  return 'fencingToken' in options || options.constructor?.name !== 'Object'
+}
+
 function unknownFieldError(call: string, options: object, known: Names): UsageError | undefined {
-  // A lease, a request or the context of a task stands for its `signal`.
-  if ('signal' in options && ('fencingToken' in options || options.constructor?.name !== 'Object'))
-    return undefined
+  if (standsForSignal(options)) return undefined
   const [name] =
     Object.entries(options).find(
       ([key, value]) => value !== undefined && known[key] !== true && !SHARED.includes(key),
