@@ -1,5 +1,6 @@
 // Processes of releases before 0.10.0, as commands meet them.
 
+import { existsSync } from 'node:fs'
 import { expect } from 'vitest'
 import { test } from '../support/stage.ts'
 
@@ -16,7 +17,9 @@ test('downgrade - accepts only the previous release', async ({ stage }) => {
   }
 })
 
-test('old node - a command fails, and names the way to upgrade', async ({ stage }) => {
+test('old node - a command fails once, names the way to upgrade, and starts no program', async ({
+  stage,
+}) => {
   await stage.server()
   const cluster = await stage.connect()
   await cluster.queue('q').work(String)
@@ -25,9 +28,18 @@ test('old node - a command fails, and names the way to upgrade', async ({ stage 
   const path = `${election}/${(await cluster.zk.getChildren(election)).children[0]}`
   const candidate = JSON.parse(String((await cluster.zk.getData(path)).data))
   await cluster.zk.setData(path, JSON.stringify({ ...candidate, version: '0.9.0' }))
-  const refused = stage.conclave('queues list')
-  expect([(await refused.ended).code, refused.stderr]).toEqual([
-    1,
-    expect.stringMatching(/runs Conclave 0\.9\.0, .* upgrade to 0\.10\.0 first, or stop all processes/s),
-  ])
+  stage.write('tasks.js', 'export const one = () => 1')
+  for (const [line, code] of [
+    ['queues list', 1],
+    ['up -n 1 -- touch ran', 1],
+    ['up -n 1 --tasks tasks.js', 2],
+  ] as const) {
+    const refused = stage.conclave(line)
+    expect((await refused.ended).code, refused.stderr).toBe(code)
+    expect(
+      refused.stderr.match(/runs Conclave 0\.9\.0, [^;]*; upgrade to 0\.10\.0 first, or stop all processes/g),
+      refused.stderr,
+    ).toHaveLength(1)
+  }
+  expect(existsSync(stage.path('ran'))).toBe(false)
 })

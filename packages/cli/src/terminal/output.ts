@@ -65,7 +65,7 @@ export function describeUnreachable({ nodeId, address, port, unreachable, absenc
       : `${describeAbsence(absence)} (${unreachable})`
   const place = formatEndpoint({ host: address, port })
   const since = absence === undefined ? '' : `; ${describeAbsence(absence)}`
-  return `the leader cannot reach ${nodeId} at ${place}: ${unreachable} (start that node with another --host)${since}`
+  return `the leader cannot reach ${nodeId} at ${place}: ${unreachable} (if that address is wrong, start the node with another --host)${since}`
 }
 
 /** `web-3 has been absent since 2030-01-01T00:00:00Z, and its work moves by 2030-01-01T00:00:15Z`. */

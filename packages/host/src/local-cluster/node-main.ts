@@ -8,7 +8,15 @@ import {
   USAGE_EXIT_CODE,
   type JoinOptions,
 } from '@conclave/cluster'
-import { forOneLine, messageOf, nodePlatform, orAborted, tlsNetwork, UsageError } from '@conclave/core'
+import {
+  codeOf,
+  forOneLine,
+  messageOf,
+  nodePlatform,
+  orAborted,
+  tlsNetwork,
+  UsageError,
+} from '@conclave/core'
 import { Cable } from './cable.ts'
 import { readClientConfig } from '../base/client-config.ts'
 import { joinCluster } from '../connect/connect.ts'
@@ -110,7 +118,7 @@ async function run({
     return 0
   } catch (error) {
     if (ending.signal.aborted) return 0
-    if (error instanceof UsageError || error instanceof TaskModuleError) {
+    if (error instanceof UsageError || error instanceof TaskModuleError || codeOf(error) === 'OLD_RELEASE') {
       await channel?.unusable(messageOf(error))
       return USAGE_EXIT_CODE
     }

@@ -36,6 +36,7 @@ import { encodeAgentRecord, type StoredAgent } from '../records/agent-record.ts'
 import { ensureCluster } from '../../base/znodes/access.ts'
 import { ClusterLayout } from '../../base/znodes/layout.ts'
 import { sessionOptions } from '../../connect/options.ts'
+import { refuseOldNodes } from '../../connect/refuse-old-nodes.ts'
 import { describeGoneFolder } from '../control/restart-checks.ts'
 import { restartFailed, timesOf, type AgentRestartOptions } from '../control/restart-request.ts'
 import { whyUnproven } from '../control/restart-bake.ts'
@@ -225,6 +226,12 @@ export class Agent {
         )
     })
     onState()
+    // A node refuses old nodes itself.
+    if (isCommand(this.#options) && hubOf(zk) === undefined)
+      await orAborted(
+        refuseOldNodes({ zk, layout: this.#layout, platform: this.#platform, logger: this.#logger }),
+        signal,
+      )
     await orAborted(this.#register(zk), signal)
     if (isCommand(this.#options) || name !== undefined) await orAborted(this.#planner.followFleet(zk), signal)
     else
