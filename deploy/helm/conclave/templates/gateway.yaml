@@ -39,7 +39,6 @@ spec:
             - --tokens=/etc/conclave/tokens/tokens.json
           env:
             {{- include "conclave.env" (list $ $own.memory) | nindent 12 }}
-            # An image with 0.4.0 ignores this variable, but would refuse the flag.
             - { name: CONCLAVE_CERTIFICATES, value: /etc/conclave/certificates }
           {{- include "conclave.envFrom" (list $ list) | nindent 10 }}
           ports:

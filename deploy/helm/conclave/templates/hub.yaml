@@ -95,7 +95,6 @@ containers:
     env:
       - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
       {{- if not $own.separateMachines }}
-      # Images up to 0.9.0 would refuse the flag.
       - { name: CONCLAVE_HUB_MACHINE, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }
       {{- end }}
       # For commands in this pod.

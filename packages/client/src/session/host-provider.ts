@@ -29,6 +29,8 @@ export interface LookupPlatform {
 /**
  * A fixed list of names. Each round looks up all addresses of all names again, in case they have changed. It shuffles the
  * addresses, so that the clients spread over the servers.
+ *
+ * @internal
  */
 export class StaticHostProvider implements HostProvider {
   #endpoints: readonly Endpoint[]
@@ -89,7 +91,7 @@ function keyOf({ host, port }: Endpoint): string {
   return formatEndpoint({ host, port })
 }
 
-/** The servers of a DNS SRV name. Each round looks them up again. */
+/** The servers of a DNS SRV name. Each round looks them up again. @internal */
 export class SrvHostProvider implements HostProvider {
   readonly #name: string
   readonly #platform: LookupPlatform
