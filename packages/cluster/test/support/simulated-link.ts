@@ -3,7 +3,8 @@ import { between } from './seeds.ts'
 
 const CLOSED = { type: 'closed' } as const
 
-export type ToLeader = (Event & { type: 'workerLinked' | 'workerLeaving' | 'results' | 'recalled' }) | typeof CLOSED
+export type ToLeader =
+  (Event & { type: 'workerLinked' | 'workerLeaving' | 'results' | 'recalled' }) | typeof CLOSED
 export type ToWorker =
   (Effect & { type: 'assign' | 'release' | 'drop' | 'recall' | 'dismiss' }) | typeof CLOSED
 
@@ -44,6 +45,8 @@ export class SimulatedLink {
     this.toLeader = this.toLeader.flatMap<ToLeader>(each =>
       each.type === 'workerLinked' || each.type === 'recalled' ? [each] : [each, each],
     )
-    this.toWorker = this.toWorker.flatMap(each => (each.type === 'recall' && each.isStrict ? [each] : [each, each]))
+    this.toWorker = this.toWorker.flatMap(each =>
+      each.type === 'recall' && each.isStrict ? [each] : [each, each],
+    )
   }
 }
