@@ -32,7 +32,12 @@ afterAll(async () => {
 async function openZnodes(cluster: string): Promise<readonly string[]> {
   const paths: string[] = []
   for await (const { path } of owner.walk(`/conclave/${cluster}`)) {
-    if ((await owner.getAcl(path)).acl.some(({ scheme }) => scheme === 'world')) paths.push(path)
+    // A node deletes its worker's znode when it becomes the leader.
+    const { acl } = await owner.getAcl(path).catch(error => {
+      if (error.code !== 'NO_NODE') throw error
+      return { acl: [] }
+    })
+    if (acl.some(({ scheme }) => scheme === 'world')) paths.push(path)
   }
   return paths
 }
