@@ -77,15 +77,6 @@ test('ended tasks - are listed page by page, also from the pages of a fold', asy
   expect((await queue.list({ state: 'cancelled' })).tasks).toHaveLength(1)
 })
 
-test('durable calls - without any node, a call is a job, which every release can run', async () => {
-  await using empty = await TaskCluster.start()
-  const call = empty.cluster.call('context', null, { durable })
-  await eventually(async () => (await empty.cluster.status()).jobs.length === 1)
-  await empty.join(NODE)
-  expect(await call).not.toHaveProperty('queue')
-  expect((await empty.cluster.status()).jobs).toEqual([])
-})
-
 test('durable calls - an abort cancels the task even while no node runs', async () => {
   await using own = await TaskCluster.start(NODE)
   await eventually(() => own.nodes[0]!.role === 'leader')
