@@ -24,6 +24,26 @@ test.for([
   expect(world.history.runs).toHaveLength(5)
 })
 
+test.for(['rateLimit', 'keyRateLimit'])(
+  'a long %s - allows the next start after a takeover, while a task of the last period still runs',
+  async name => {
+    await using scene = await startScene(0)
+    const { world, queue, pass, add } = scene
+    world.addNode(1, { only: 'leads' })
+    world.addNode(2, { only: 'works' })
+    await pass(queue.configure({ [name]: { ...limit, max: 1 } }))
+    await scene.untilBegun(await add({ key: 'k', runMs: 600_000 }))
+    const next = await add({ key: 'k', runMs: 0 })
+    await world.advance(limit.durationMs - 2_000)
+    world.kill(world.leader!)
+    await world.advance(4_000)
+    expect(scene.runsOf(next)).toHaveLength(0)
+    world.addNode(1, { only: 'leads' })
+    await world.advance(5_000)
+    expect(scene.runsOf(next)).toHaveLength(1)
+  },
+)
+
 test('recent starts - forget the oldest key beyond their limit', () => {
   const [starts, settings] = [new RecentStarts(), { ...DEFAULT_SETTINGS, keyRateLimit: limit }]
   for (let key = 0; key <= MAX_START_ENTRIES; key++) starts.add(String(key), 1, settings)

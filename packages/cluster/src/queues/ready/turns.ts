@@ -299,6 +299,11 @@ export class Turns {
     const group = gate.groups.get(key)!
     const { rateLimit, keyRateLimit } = gate.queue.settings
     count(group, 0, -1)
+    // The limits have counted this task twice: as held, and by the start that an earlier leader has logged.
+    if (isLogged) {
+      this.#changeAll(gate)
+      this.#resume(group)
+    }
     if (rateLimit !== undefined) {
       this.#limiterOf(gate, rateLimit).start(nowMs, isLogged)
       this.#rateOf(gate, rateLimit, nowMs)
