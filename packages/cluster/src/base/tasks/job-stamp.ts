@@ -6,7 +6,7 @@ export const STAMP_BYTES = 48
 
 const STAMP = new RegExp(`^[ \\t]{${STAMP_BYTES}}$`)
 
-/** A value that belongs to no job has no stamp. Neither have values that were stored before 0.4.0. */
+/** A value has no stamp if it belongs to no job, or was stored before 0.4.0. */
 export function stampOf(submittedAtMs: number | undefined): string {
   if (submittedAtMs === undefined) return ''
   const bits = BigInt.asUintN(STAMP_BYTES, BigInt(Math.trunc(submittedAtMs))).toString(2)

@@ -22,7 +22,7 @@ export async function refuseOldHub(dialer: HubDialer, signal: AbortSignal): Prom
   if (dialer.hubRelease !== undefined) return
   await requestHealth(dialer, signal).catch((error: unknown) => {
     if (!(error instanceof ExchangeCut)) throw error
-    // Neither a narrow scope nor a broken tunnel tells the release.
+    // A narrow scope or a broken tunnel says nothing about the release.
     if (codeOf(error.cause) === 'HUB_VERSION') throw oldReleaseError('the hub', '0.9.0 or older')
   })
 }
