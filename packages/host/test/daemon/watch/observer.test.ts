@@ -28,6 +28,7 @@ test('up - a shutdown while the dashboard opens is no failure, and closes the op
 
 test.for([
   ['an expired session', new SessionExpiredError()],
+  ["a server's failure", new ConclaveError('the server failed', { code: 'SYSTEM_ERROR' })],
   ["a hub's outage", new ConclaveError('the hub was away', { code: 'HUB_UNREACHABLE' })],
 ] as const)('up - %s while the dashboard opens does not end the replicas', async ([, error]) => {
   const steps: string[] = []
