@@ -10,7 +10,8 @@ test('downgrade - accepts only the previous release', async ({ stage }) => {
   for (const [argument, code, text] of [
     ['0.10.0', 0, 'is ready for nodes of 0.10.0'],
     ['--cancel', 0, 'expects no node'],
-    ['0.9.0', 2, 'can roll back only to 0.10.0'],
+    ['0.9.0', 2, 'only to 0.10.0, not to 0.9.0; roll back to 0.10.0 first'],
+    ['0.10', 2, "only to 0.10.0, not to 0.10; run 'conclave downgrade 0.10.0'"],
   ] as const) {
     const command = stage.conclave(`downgrade ${argument}`)
     expect([(await command.ended).code, command.stderr]).toEqual([code, expect.stringContaining(text)])

@@ -1,4 +1,4 @@
-import { OLDEST_PEER_RELEASE, UsageError } from '@conclave/core'
+import { isEarlierRelease, OLDEST_PEER_RELEASE, UsageError } from '@conclave/core'
 import { Command } from 'commander'
 import { withCluster, type ClusterValues } from '../../connecting/with-cluster.ts'
 import { addConnectionOptions } from '../../input/connection-options.ts'
@@ -36,9 +36,9 @@ async function downgrade(
   const { cluster: name, cancel = false } = values
   if (cancel === (release !== undefined))
     throw new UsageError(`name either the release ${OLDEST_PEER_RELEASE} or --cancel`)
-  if (!cancel && release !== OLDEST_PEER_RELEASE)
+  if (release !== undefined && release !== OLDEST_PEER_RELEASE)
     throw new UsageError(
-      `this release can roll back only to ${OLDEST_PEER_RELEASE}, not to ${release}; for an earlier release, roll back to ${OLDEST_PEER_RELEASE} first, and then use its 'conclave downgrade'`,
+      `this release can roll back only to ${OLDEST_PEER_RELEASE}, not to ${release}; ${adviceFor(release)}`,
     )
   const { cancelDowngrade } = await import('@conclave/cluster')
   await withCluster(values, command, async (cluster, signal) => {
@@ -47,4 +47,10 @@ async function downgrade(
     await cancelDowngrade(cluster.zk, name, signal)
     say(`Cluster ${name} expects no node of an earlier release.`)
   })
+}
+
+function adviceFor(release: string): string {
+  return isEarlierRelease(release, OLDEST_PEER_RELEASE)
+    ? `roll back to ${OLDEST_PEER_RELEASE} first, and then use its 'conclave downgrade'`
+    : `run 'conclave downgrade ${OLDEST_PEER_RELEASE}'`
 }
