@@ -165,3 +165,17 @@ test('backup file - a full disk is named, and keeps no unfinished file', async (
   await expect(create()).rejects.toThrow('written to /saved/file: ENOSPC')
   expect(await disk.list('/saved')).toEqual([])
 })
+
+test('backup file - leaves out the short leases that a hub of 0.9.0 has saved', async () => {
+  const paths = [
+    '/conclave-short-leases',
+    '/conclave-short-leases/settings',
+    '/conclave-short-leases-of-mine',
+  ]
+  const znodes = paths.map(path => ({
+    type: 'chunk',
+    znode: { path, acl: [], counter: 0, mzxid: '7', mtime: 3 },
+  }))
+  await using reader = await open(fileOf(...znodes, END))
+  expect([...reader.trees.keys()]).toEqual(['/conclave-short-leases-of-mine'])
+})
