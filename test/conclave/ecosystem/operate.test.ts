@@ -257,7 +257,10 @@ test('operate - plain up warns of a second agent and of its PORT, and needs no w
   await eventually(() => [second, homeless].every(({ stderr }) => stderr.includes('The dashboard')))
   expect(first.stderr).toContain('replaces PORT=3000; add --listen 3000')
   expect(second.stderr).toContain('Warning: bot already runs on this host')
-  expect(homeless.stderr).not.toContain('Warning')
+  expect(homeless.stderr.match(/^Warning: [^,:]*/gm).sort()).toEqual([
+    'Warning: the agent cannot remember its release',
+    'Warning: the agent cannot save its plan for an offline start',
+  ])
   expect(
     (await run(words.replace('up', 'up --detach'), 'shop', { XDG_DATA_HOME: path('file') })).stderr,
   ).toContain('cannot write the log')
