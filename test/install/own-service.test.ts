@@ -26,7 +26,7 @@ shop.asLeader = work => asLeader(async lease => {
 process.on('exit', code => console.log('exit code ' + code))
 app.post('/ordinary', () => 'ok')
 app.get('/role', () => asLeader(() => 'leader').catch(() => 'follower'))
-app.post('/freeze', () => asLeader(({ fencingToken }) => process.kill(process.pid, 'SIGSTOP') && String(fencingToken)))
+app.post('/freeze', () => asLeader(({ fencingToken }) => process.kill(process.pid, 'SIGSTOP') && console.log('resumed with token ' + fencingToken)))
 app.get('/events', (_, reply) => void reply.hijack().raw.writeHead(200, { 'content-type': 'text/event-stream' }).write('data: 1\\n\\n'))
 await app.listen`,
 )
@@ -122,13 +122,18 @@ test(
     await shop.untilReplicas(3)
 
     const frozen = leaders().at(-1)!
-    const late = service.fetchLeader('/freeze', { ...POST, timeoutMs: 120_000 })
+    await expect(service.fetchLeader('/freeze', { ...POST, timeoutMs: 120_000 })).rejects.toMatchObject({
+      code: 'SERVICE_UNAVAILABLE',
+      outcome: 'unknown',
+      message: expect.stringContaining('lost before it answered'),
+    })
     await eventually(() => leaders().at(-1) !== frozen, PATIENT)
     await eventually(async () => (await service.fetchAll('/version')).length === 2)
     await using freeze = shop.load()
     await untilMoreCalls(freeze)
     process.kill(frozen, 'SIGCONT')
-    expect(Number(await (await late).text())).toBeLessThan(Number(JSON.parse(freeze.calls[0]!.text).term))
+    const lateTerm = await eventually(() => numbers(/^resumed with token (\d+)$/gm)[0], PATIENT)
+    expect(lateTerm).toBeLessThan(Number(JSON.parse(freeze.calls[0]!.text).term))
     await shop.untilReplicas(3)
     expect(await freeze.stop()).toEqual([])
 
