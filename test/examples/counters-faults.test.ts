@@ -18,13 +18,14 @@ const FAULTS = ['kill', 'freeze', 'partition', 'hubCrash', 'stop'] as const
 const CALL_INTERVAL_MS = 300
 
 type Fault = (typeof FAULTS)[number]
+type Result = number | 'unknown' | 'not-applied'
 
 interface Increment {
   readonly key: string
   /** Both count the events of the history. */
   readonly sentAt: number
   endedAt?: number
-  result?: number | 'unknown' | 'not-applied'
+  result?: Result
 }
 
 /** Each acknowledged increment returns the new count, so the counts order the history. */
@@ -80,19 +81,34 @@ async function runFaults(seed: number, faults: readonly Fault[], rewrite?: (code
   const history: Increment[] = []
   const pending: Promise<void>[] = []
   let [events, isOver] = [0, false]
-  const increment = async (key: string): Promise<void> => {
+  const service = cluster.service('counters')
+  const resultOf = async (response: Response): Promise<Result> => {
+    const text = await response.text()
+    if (response.ok) return Number(text)
+    return response.headers.has('conclave-not-leader') ? 'not-applied' : 'unknown'
+  }
+  const routed = (key: string): Promise<Result> =>
+    service
+      .fetchOwner(key, `/own/${key}`, { method: 'POST', timeoutMs: 60_000 })
+      .then(resultOf)
+      .catch(error => (error.outcome === 'not-applied' ? 'not-applied' : 'unknown'))
+  /** `fetchOwner` gives up at the failover. Only a plain request gets the late answer of a former owner. */
+  const direct = async (key: string): Promise<Result> => {
+    const owner = await service.findOwner(key).catch(() => undefined)
+    if (owner === undefined) return 'not-applied'
+    return fetch(`${owner.origin}/own/${key}`, { method: 'POST' })
+      .then(resultOf)
+      .catch(error => (error.cause?.code === 'ECONNREFUSED' ? 'not-applied' : 'unknown'))
+  }
+  const increment = async (key: string, send: typeof routed): Promise<void> => {
     const call: Increment = { key, sentAt: events++ }
     history.push(call)
-    call.result = await cluster
-      .service('counters')
-      .fetchOwner(key, `/own/${key}`, { method: 'POST', timeoutMs: 60_000 })
-      .then(response => response.text().then(text => (response.ok ? Number(text) : 'unknown')))
-      .catch(error => (error.outcome === 'not-applied' ? 'not-applied' : 'unknown'))
+    call.result = await send(key)
     call.endedAt = events++
   }
   const keepCalling = async (key: string): Promise<void> => {
-    while (!isOver) {
-      pending.push(increment(key))
+    for (let round = 0; !isOver; round++) {
+      pending.push(increment(key, round % 2 === 0 ? routed : direct))
       await new Promise(resolve => AbortSignal.timeout(CALL_INTERVAL_MS).addEventListener('abort', resolve))
     }
   }
