@@ -38,6 +38,10 @@ async function awaitTicks(count: number): Promise<void> {
 const ticksOf = (table: string, periodMs: number): number[] =>
   rows(table).map(({ atMs }) => Math.floor(atMs / periodMs))
 
+/** On a busy machine, the library `cron` reports that its own start was slow. `expectNoGap` checks the ticks. */
+const complaintsOf = ({ stderr }: { stderr: string }): string =>
+  stderr.replaceAll(/^\[Cron\] Missed execution deadline .*\n/gm, '')
+
 function expectNoGap(): void {
   const ticks = ticksOf('reports', CRON_MS)
   expect(ticks).toEqual(ticks.map((_, i) => ticks[0]! + i))
@@ -178,7 +182,7 @@ test(
     const firstMails = await addMails(origins[0]!, 'restart')
     for (const [i, replica] of replicas.entries()) {
       replica.signal('SIGTERM')
-      expect([(await replica.ended).signal, replica.stderr]).toEqual(['SIGTERM', ''])
+      expect([(await replica.ended).signal, complaintsOf(replica)]).toEqual(['SIGTERM', ''])
       replicas[i] = await start(i)
     }
     await Promise.all([firstMails(), awaitTicks(1)])
@@ -205,5 +209,5 @@ test('nestjs example - in watch mode, the app comes back with its tasks', async 
     await addMails(await origin(1), 'again')
   )()
   await mails()
-  expect([rows('mails').length, watcher.stderr]).toEqual([60, ''])
+  expect([rows('mails').length, complaintsOf(watcher)]).toEqual([60, ''])
 })
