@@ -42,9 +42,9 @@ const ticksOf = (table: string, periodMs: number): number[] =>
 const complaintsOf = ({ stderr }: { stderr: string }): string =>
   stderr.replaceAll(/^\[Cron\] Missed execution deadline .*\n/gm, '')
 
-function expectNoGap(): void {
+function expectNoGap(log?: string): void {
   const ticks = ticksOf('reports', CRON_MS)
-  expect(ticks).toEqual(ticks.map((_, i) => ticks[0]! + i))
+  expect(ticks, log).toEqual(ticks.map((_, i) => ticks[0]! + i))
 }
 
 function expectNoRepetition(): void {
@@ -157,6 +157,7 @@ test(
     await using scene = await hubScene()
     const ports = [await freePort(), await freePort(), await freePort()]
     const origins = ports.map(port => `http://127.0.0.1:${port}`)
+    const started = []
     const start = async (i: number) => {
       const replica = project.start([
         'env',
@@ -165,6 +166,7 @@ test(
         process.execPath,
         'dist/main.js',
       ])
+      started.push(replica)
       onTestFinished(async () => void (await replica.kill()))
       await replica.line(line => line.startsWith('listening') || undefined)
       return replica
@@ -187,7 +189,8 @@ test(
     }
     await Promise.all([firstMails(), awaitTicks(1)])
     expect(rows('mails')).toHaveLength(30)
-    expectNoGap()
+    const output = started.flatMap(({ stdout, stderr }) => `${stdout}${stderr}`.split('\n'))
+    expectNoGap(output.filter(line => /WARN|ERROR|Cron/.test(line)).join('\n'))
     await checkClients()
 
     const secondMails = await addMails(origins[1]!, 'kill')
