@@ -7,6 +7,7 @@ import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { removeStaleOutputs } from './stale-outputs.mjs'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 const buildStamp = join(root, '.cache', 'build-stamp')
@@ -70,6 +71,7 @@ function ensureBuild() {
     'tsconfig.base.json',
     'package-lock.json',
     'scripts/bundle.mjs',
+    'scripts/stale-outputs.mjs',
     ...projects,
   ])
   const isBuilt = projects.every(path => existsSync(join(root, path, 'dist', '.tsbuildinfo')))
@@ -81,6 +83,7 @@ function ensureBuild() {
     '-b',
   ])
   if (status !== 0) throw new Error(`${output}\nThe build failed: see above.`)
+  for (const path of projects) if (path.startsWith('packages/')) removeStaleOutputs(join(root, path))
   const bundling = run(process.execPath, [join(root, 'scripts', 'bundle.mjs')])
   if (bundling.status !== 0) throw new Error(`${bundling.output}\nThe build failed: see above.`)
   mkdirSync(join(root, '.cache'), { recursive: true })
